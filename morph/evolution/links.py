@@ -48,7 +48,7 @@ from morph.evolution.entries import Entry, EntryRule, infer_fields, move_fields,
 from morph.evolution.waypoints import STRUCTURE, Fields, fields_to_record, record_to_bare_fields
 from morph.history import History
 from morph.shortform.writer import ProgramDraft, Take
-from morph.suspects.find import Concern, Suspect, SuspectTopic, check_step
+from morph.suspects.find import Concern, Suspect, check_step
 from morph.transforms import BY_NAME, WAYPOINT, ComposedTransform, Key, Route, Transform
 from morph.twins import count_nullable
 from morph.units import Path, record_to_leaves, units_differ
@@ -253,9 +253,7 @@ class _Linker:
         ambiguous = list(_find_ambiguous_units(self._written))
         # A conversion that mends one step of an ambiguous rule would spoil the others, so none is suggested.
         unmendable = {suspect.concerns for _, suspect in ambiguous}
-        others = [
-            (step, s) for step, s in self._suspects if not (s.topic is SuspectTopic.UNITS and s.concerns in unmendable)
-        ]
+        others = [(step, s) for step, s in self._suspects if not (s.topic == "units" and s.concerns in unmendable)]
         return [*self._warnings, *ambiguous, *others]
 
     def _search(self, start: _Schema, end: _Schema) -> tuple[_Step, ...]:
@@ -404,7 +402,7 @@ def _find_ambiguous_units(steps: Mapping[Transform, _Step]) -> Iterator[tuple[Tr
         if any(units_differ(*pair) for pair in combinations(met, 2)):
             reason = f"`{rule.text}` is used for types that have {'.'.join(path)!r} in {' and in '.join(sorted(met))}"
             hint = "give its entry the two types that it is written for, the newer as `from` and the older as `to`"
-            suspect = Suspect(reason, hint, SuspectTopic.UNITS, (Concern(rule.path, rule.is_upgrade),))
+            suspect = Suspect(reason, hint, "units", (Concern(rule.path, rule.is_upgrade),))
             yield from ((transform, suspect) for transform, step in steps.items() if rule in step.rules)
 
 

@@ -12,11 +12,10 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import suppress
-from enum import Enum, auto
 from functools import lru_cache
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from ecode import Diagnostic, Mode, Program
 from ecode.passes.written_fields import field_path
@@ -50,12 +49,7 @@ from morph.units import Path, field_at, has_units, record_to_fields, with_inner_
 _CASTS = [f"{word}) " for word in ("char", "short", "int", "long", "double")]
 
 
-class SuspectTopic(Enum):
-    """What a suspect is about."""
-
-    CODE = auto()
-    SCALES = auto()
-    UNITS = auto()
+type SuspectTopic = Literal["code", "scales", "units"]
 
 
 class Concern(NamedTuple):
@@ -82,7 +76,7 @@ class Suspect(NamedTuple):
 
     reason: str
     hint: str
-    topic: SuspectTopic = SuspectTopic.CODE
+    topic: SuspectTopic = "code"
     concerns: tuple[Concern, ...] = ()
     correction: Correction | None = None
 
@@ -118,11 +112,11 @@ def check_values(place: str, program: Program) -> tuple[Suspect, ...]:
     if len(records) != 2 or not any(param.mode is Mode.OUT for param in program.params):
         return ()
     notes = [[field.notes for struct in record.structs for field in struct.fields] for record in records]
-    searches = (
-        (SuspectTopic.UNITS, find_other_units, all(map(has_units, records))),
-        (SuspectTopic.SCALES, find_rescaled, any(is_scaled(own) for side in notes for own in side)),
-        (SuspectTopic.SCALES, find_cut_quotients, bool(list_cut_quotients(program))),
-        (SuspectTopic.CODE, find_renumbered, all(any(own.symbols for own in side) for side in notes)),
+    searches: tuple[tuple[SuspectTopic, Callable[[ProgramText], Iterator[ValueMistake]], bool], ...] = (
+        ("units", find_other_units, all(map(has_units, records))),
+        ("scales", find_rescaled, any(is_scaled(own) for side in notes for own in side)),
+        ("scales", find_cut_quotients, bool(list_cut_quotients(program))),
+        ("code", find_renumbered, all(any(own.symbols for own in side) for side in notes)),
     )
     if not any(is_needed for _, _, is_needed in searches):
         return ()
@@ -131,7 +125,7 @@ def check_values(place: str, program: Program) -> tuple[Suspect, ...]:
     suspects = []
     for topic, mistake in found:
         fields = _list_concerned(program, mistake)
-        if len(fields) == 1 and _is_generated_copy(program, fields[0]) and topic is SuspectTopic.SCALES:
+        if len(fields) == 1 and _is_generated_copy(program, fields[0]) and topic == "scales":
             continue
         line = program.source.count("\n", 0, mistake.at) + 1
         reason = f"{place}, line {line}: {mistake.reason}"
@@ -205,7 +199,7 @@ def check_places(old: Record, new: Record, ecode: str, upgrade: Changes) -> Iter
         for path, origin in find_unconverted(program).items():
             reason = f"{'.'.join(path)!r} gets its values in another unit: {error.reason}"
             entry = json.dumps({".".join(path): f"{'.'.join(origin)} * FACTOR"}, ensure_ascii=False)
-            yield Suspect(reason, f"convert them yourself, as in changes={entry}", SuspectTopic.UNITS)
+            yield Suspect(reason, f"convert them yourself, as in changes={entry}", "units")
 
 
 def check_step(
@@ -271,4 +265,4 @@ def _check_unit(place: str, name: str, field: Field, value: Value, text: str) ->
     hint = f"convert each term so that the result is in {wanted}"
     if (term := convert_term(Term(f"({text})"), value, wanted)) is not None:
         hint = f"write `{term.text if is_float(field) else f'round({term.text})'}` for `{text}`"
-    yield Suspect(f"{place}: {reason}", f"{hint}; {ADD_ZERO}", SuspectTopic.UNITS)
+    yield Suspect(f"{place}: {reason}", f"{hint}; {ADD_ZERO}", "units")

@@ -201,7 +201,7 @@ def _follow(text: ProgramText, source: Path, number: int | None) -> Iterator[tup
 
 
 def list_stopping_names(programs: Sequence[Program], origin: Path, path: Path) -> list[str]:
-    """List the names of a field for which some steps in turn make a bad record, or give `path` a number without a name."""
+    """List the names of a field for which some steps make a bad record, or give `path` an unnamed number."""
     texts = list(map(ProgramText, programs))
     source = record_to_leaves(parameter_type(programs[0], Mode.IN))[origin]
     return [name for name, number in _list_numbers(source).items() if _stops(texts, origin, number, path)]

@@ -73,9 +73,9 @@ class DoubtKind(Enum):
     DOUBTFUL_SCALE = DoubtRow(
         DoubtSubject.STEPS,
         "PBIO_DOUBTFUL_SCALE",
-        "An expression or a program mixes scales, copies between a decimal and a plain number, or divides integers into "
-        "a float; an expression has a constant beside a decimal or a time. Or an entry without `from` and `to` risks a "
-        "value otherwise, as by cutting off a fraction or guessing a unit.",
+        "An expression or a program mixes scales, copies between a decimal and a plain number, or divides integers "
+        "into a float; an expression has a constant beside a decimal or a time. Or an entry without `from` and `to` "
+        "risks a value otherwise, as by cutting off a fraction or guessing a unit.",
         "Make the correction in the hint, or write a cast. For a stored step, give the entry in the hint.",
     )
     SUSPECT_UNIT = DoubtRow(

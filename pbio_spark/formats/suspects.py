@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import TYPE_CHECKING
 
-from morph.suspects.find import Suspect, SuspectTopic
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 
+if TYPE_CHECKING:
+    from morph.suspects.find import Suspect
+
 _KINDS = {
-    SuspectTopic.CODE: DoubtKind.SUSPECT_CODE,
-    SuspectTopic.SCALES: DoubtKind.DOUBTFUL_SCALE,
-    SuspectTopic.UNITS: DoubtKind.SUSPECT_UNIT,
+    "code": DoubtKind.SUSPECT_CODE,
+    "scales": DoubtKind.DOUBTFUL_SCALE,
+    "units": DoubtKind.SUSPECT_UNIT,
 }
 
 

@@ -54,7 +54,8 @@ def test_the_page_is_true(pbio, tmp_path, monkeypatch) -> None:
         ({"a": ["int", 5]}, {}, ""),
         ({"a": "int"}, {"a": "*int"}, ""),
         ({"a": "double"}, {"a": unit("m")}, ""),
-        ({"a": enum(x=1)}, {"a": enum(y=1, x=2)}, ""),
+        ({"a": enum(x=1)}, {"a": enum(y=1, x=2)}, "old readers lack y"),
+        ({"a": enum(x=1) | {"default": "x"}}, {"a": enum(y=1, x=2)}, ""),
         ({"a": "int[]"}, {"a": "int[3]"}, ""),
         ({"a": "int"}, {}, "a: removed"),
         ({"temp": ["int", 5]}, {"temperature": "int"}, "temp: renamed to temperature"),
@@ -83,6 +84,20 @@ def test_what_is_a_loss(pbio, old, new, said) -> None:
     assert said in "".join(line for line in ran.out.splitlines() if "LOSS" in line)
     if said:
         assert pbio("check", typed(**old), typed(**new), "--transform", ran.out).err == ""
+
+
+@pytest.mark.parametrize(
+    ("step", "lost"),
+    [
+        ({"changes": {"a": "a == y ? x : a"}}, "z"),
+        ({"changes": {"a": "a == x ? a : x"}}, None),
+        ({"changes": {}, "ecode": "old.a = new.a;"}, "y, z"),
+        ({"changes": {}, "ecode": "old.a = new.a > 1 ? 1 : new.a;"}, None),
+    ],
+)
+def test_a_new_name_is_a_loss_unless_the_transform_gives_it_an_old_one(pbio, step, lost) -> None:
+    ran = pbio("check", typed(a=enum(x=1)), typed(a=enum(x=1, y=2, z=3)), "--transform", json.dumps(step))
+    assert (ran.code, re.findall("gives (.*) no old name", ran.out)) == ((1, [lost]) if lost else (0, []))
 
 
 def short_form(suggestion: str) -> dict:
@@ -238,7 +253,7 @@ BITS = "struct r {{ struct {{ {}; }} in; }};"
         (STATE, "BAD = -1, OFF, ON", "BAD = -1, OFF, WARM, ON", "misread the numbers of ON"),
         (STATE, "BAD = -1, OFF, ON", "BAD = -1, OFF", "no longer get ON"),
         (STATE, "BAD = -1, OFF", "BAD = -1, OFF, ON", None),
-        (STATE, "OFF, ON", "OFF, WARM, ON", None),
+        (STATE, "OFF, ON", "OFF, WARM, ON", "old readers lack WARM"),
         (ACCEL, "g", "m/s2", "accel: unit g -> m/s2"),
     ],
 )

@@ -368,3 +368,17 @@ def test_the_hint_for_an_added_column_works_in_a_folder_of_an_earlier_version(tm
     rows = pbio.read_arrow(tmp_path / "in.ffs", readerFormat="node@2").append_column("ok", pa.array([True]))
     pbio.write(rows, tmp_path / "out", mode="append", transforms=[{"to": "node@2", "changes": {}}])
     assert loads(tmp_path / "out", readerFormat="node@1") == [0.5, 0.5]
+
+
+@pytest.mark.parametrize("options", [{}, {"filter": "{ return input.n > 0; }"}])
+def test_a_number_without_a_name_is_reported_with_its_field(tmp_path, options):
+    state = {"type": "enumeration32", "symbols": {"IDLE": 0, "RUN": 0x12345678}}
+    old = {"pack": {"state": state, "n": "int32"}}
+    new = pbio.evolve(old, {"pack": {"state": state, "root": "int32"}}, changes={"n": "root * root"})
+    for name, version, row in (("1.ffs", old, {"n": 1}), ("2.ffs", new, {"root": 2})):
+        with pbio.open_writer(tmp_path / name, version) as writer:
+            writer.write(row | {"state": "IDLE" if version is old else "RUN"})
+    path = tmp_path / "2.ffs"
+    path.write_bytes(path.read_bytes().replace(b"\x78\x56\x34\x12", b"\7\0\0\0"))
+    with pytest.raises(pbio.PbioError, match="the number 7 of the enumeration 'state' has no name"):
+        pbio.read_arrow(tmp_path, **options)

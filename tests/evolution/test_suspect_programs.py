@@ -5,6 +5,7 @@ import re
 from datetime import UTC, datetime
 from decimal import Decimal
 
+import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
@@ -181,8 +182,23 @@ def test_the_inverse_of_a_stored_step_and_its_upgrade_are_doubted_too(tmp_path, 
 
 def test_the_transform_of_a_read_is_doubted(tmp_path):
     write(tmp_path / "1.ffs", NEW, ROW)
-    options = {"schema": "x DOUBLE"}
+    options = {"schema": pa.schema({"x": pa.float64()})}
     text = "{ output.x = input.price; }"
     with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE") as caught:
         pbio.read_arrow(tmp_path, transform=text, **options)
     assert pbio.read_arrow(tmp_path, transform=paste(text, caught.value.hint), **options).to_pylist() == [{"x": 1.5}]
+
+
+def test_a_subscriber_and_derived_channels_are_doubted(tmp_path):
+    old, new = {"sale": {"x": "float64"}}, {"sale": {"price": MONEY}}
+    space = pbio.ChannelSpace.create(tmp_path / "space")
+    before = space.create_channel("sales", old)
+    after = space.evolve_channel("sales", pbio.evolve(old, new, "old.x = new.price;", strict=False))
+    after.submit({"price": Decimal("1.25")})
+    with pytest.raises(pbio.PbioError, match="in the stored step"):
+        before.subscribe(print, start="earliest").run()
+    with pytest.raises(pbio.PbioError, match="in the stored step"):
+        space.derive_channel("large", before, filter="{ return input.x > 100; }")
+        after.submit({"price": Decimal("1.25")})
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
+        space.derive_channel("plain", after, transform="{ output.x = input.price; }", output=old)

@@ -80,27 +80,29 @@ def explain(
     if isinstance(node, Text | Chars):
         reason, hint = _explain_text(encoding)
         return PbioError("PBIO_BAD_STRING", reason, file=file, offset=offset, format=form.name, field=path, hint=hint)
-    if isinstance(node, Scalar) and (node.bounds or may_overflow_float32(node.operations)):
-        reason, hint = _explain_step(node)
-    elif isinstance(node, Scalar) and not node.symbols:
-        reason, hint = beyond_to_text(node.type)
-    elif unnamed := _find_unnamed(form.record, values, node.symbols if isinstance(node, Scalar) else (), path):
-        field, number = unnamed
-        reason, hint = f"the number {number} of the enumeration {field!r} has no name", ASK_FOR_NUMBERS
-        path = path or f"$.{field}"
-    elif isinstance(node, Scalar):
-        reason, hint = "a number of the enumeration has no name", ASK_FOR_NUMBERS
-    elif node is None and plan is None:
-        reason = (
-            "a program gives a value that its column cannot hold, such as a number without a name, or too large a row"
-        )
-        hint = "select fewer columns to find it; or read the record's own version"
-    else:
-        reason = "the record does not fit into a batch"
-        hint = "it has pointers with shared targets, or is too large"
+    reason, hint, path = _explain_value(form.record, values, node, path)
     return PbioError(
         "PBIO_VALUE_BEYOND_TYPE", reason, file=file, offset=offset, format=form.name, field=path, hint=hint
     )
+
+
+def _explain_value(record: Record, values: Value, node: Filled | None, path: str | None) -> tuple[str, str, str | None]:
+    """Return the reason, the hint and the column for a sound record that does not fit its columns."""
+    if isinstance(node, Scalar) and (node.bounds or may_overflow_float32(node.operations)):
+        return *_explain_step(node), path
+    if isinstance(node, Scalar) and not node.symbols:
+        return *beyond_to_text(node.type), path
+    if unnamed := _find_unnamed(record, values, node.symbols if isinstance(node, Scalar) else (), path):
+        field, number = unnamed
+        return *unnamed_to_text(number, field), path or f"$.{field}"
+    if isinstance(node, Scalar):
+        return "a number of the enumeration has no name", ASK_FOR_NUMBERS, path
+    return "the record does not fit into a batch", "it has pointers with shared targets, or is too large", path
+
+
+def unnamed_to_text(number: int, field: str) -> tuple[str, str]:
+    """Return the reason and the hint for a number that its enumeration lacks."""
+    return f"the number {number} of the enumeration {field!r} has no name", ASK_FOR_NUMBERS
 
 
 def explain_null_key(path: str | None) -> PbioError:
@@ -155,7 +157,7 @@ def _explain_step(node: Scalar) -> tuple[str, str]:
     return reason, Remedies(
         Remedy("name the record's own version with {readerFormat}, or leave the column out"),
         "let the step limit the value, or cast it if it may wrap",
-        Remedy("with {mode=DROPMALFORMED} such a record is left out"),
+        Remedy("with {mode}=DROPMALFORMED such a record is left out"),
     )
 
 

@@ -22,7 +22,7 @@ from ecode.columns.column import ITEMS, TARGET
 from ecode.types import INT64, Array, Basic, Default, Field, Kind, Record, Ref, Struct
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns.arrays import build_symbols, build_text, intersect, without_null_keys
-from pbio_spark.engine.columns.decode.explain import beyond_to_text, explain_null_key
+from pbio_spark.engine.columns.decode.explain import beyond_to_text, explain_null_key, unnamed_to_text
 from pbio_spark.engine.columns.defaults import default_of
 from pbio_spark.engine.columns.numbers import INT128, Conversion, field_to_conversion
 from pbio_spark.engine.values.lists import bitmap, nest, shape_lengths
@@ -221,7 +221,10 @@ class ProgramOutput:
         if conversion.store == "symbol":
             array, unknown = build_symbols(data, mapped.notes.symbols, arrow_type, context.present)
             if len(unknown):
-                context.bad.append(context.rows()[unknown])
+                context.bad.append(rows := context.rows()[unknown])
+                for row, number in zip(rows.tolist(), data[unknown].tolist(), strict=True):
+                    reason, hint = unnamed_to_text(number, ".".join(context.path))
+                    context.errors[row] = PbioError("PBIO_VALUE_BEYOND_TYPE", reason, field=mapped.where, hint=hint)
             return array
         if pa.types.is_boolean(arrow_type):
             packed = np.packbits(data != 0, bitorder="little")
@@ -244,7 +247,7 @@ class ProgramOutput:
         array, bad = conversion.to_array(numbers, bitmap(context.present))
         if bad is not None:
             context.bad.append(rows := context.rows()[bad if context.present is None else bad & context.present])
-            reason, hint = beyond_to_text(mapped.arrow, is_named=False)
+            reason, hint = beyond_to_text(mapped.arrow)
             for row in rows.tolist():
                 context.errors[row] = PbioError("PBIO_VALUE_BEYOND_TYPE", reason, field=mapped.where, hint=hint)
         return array

@@ -168,6 +168,15 @@ def test_a_query_checks_what_it_computes(folder, program):
 
 
 @pytest.mark.more
+def test_a_part_of_a_structure_that_is_not_selected_fails_no_query(folder):
+    old = {**typed("pair[1]"), "pair": {"a": "int8", "b": "int8"}}
+    old, new = evolve_by("old.x[0].a = new.x; old.x[0].b = new.x % 2;", old, typed("int32"))
+    send(folder, [301], new)
+    assert read_x(folder, old, columns=["x.b"]) == [[{"b": 1}]]
+    refuse(folder, old, columns=["x.a"])
+
+
+@pytest.mark.more
 def test_a_column_of_all_versions_is_not_null_for_a_value_that_it_cannot_get(folder):
     old = pbio.Format.of(typed("int16"))
     new = pbio.evolve(old, {"probe": {"id": "int32", "y": "int32"}}, changes={"x": "y * y"})
@@ -258,7 +267,7 @@ def test_checks_make_no_step_too_large_for_its_kernel(folder):
 def test_a_sender_of_another_version_is_refused(tmp_path):
     old, new = evolve_by(COPY, typed("int16"), typed("int32"))
     channel = pbio.ChannelSpace.create(tmp_path, strict=False).create_channel("c", old)
-    with pytest.raises(pbio.PbioError, match=BEYOND):
+    with pytest.raises(pbio.PbioError, match=f"(?s){BEYOND}.*evolve the channel"):
         channel.submit({"id": 1, "x": 70000}, format=new)
 
 

@@ -80,9 +80,14 @@ class Admission:
             if self._is_foreign:
                 part = FilePart("", 1, len(data), 0, records=len(encoded.offsets) - 1)
 
-            for batch in read_batches(plans[0], part, io.BytesIO(data)):
-                if columns:
-                    found.append(pa.record_batch({name: column_of(batch, name) for name in columns}))
+            try:
+                for batch in read_batches(plans[0], part, io.BytesIO(data)):
+                    if columns:
+                        found.append(pa.record_batch({name: column_of(batch, name) for name in columns}))
+            except PbioError as error:
+                if error.code == "PBIO_VALUE_BEYOND_TYPE":
+                    error.hint = "correct the value, or evolve the channel to a type that holds it"
+                raise
             for whole in plans[1:]:
                 deque(read_batches(whole, part, io.BytesIO(data)), maxlen=0)
         for form in forms:

@@ -94,7 +94,7 @@ def _compile_group(form: Format, route: RecordRoute, group: ColumnGroup) -> Prog
     route = assemble_chain(narrow(route, group.fields), group.fields)
     fields = {path[0] for path in group.fields}
     assert route.reached is not None
-    steps = route_to_steps(form.record, route, fields, fills_columns=True, parts=group.fields)
+    steps = route_to_steps(form.record, route, fields, fills_columns=True, parts=group.leaves)
     output_type = _output_type(steps[-1].program)  # This may be a nullable variant of the type reached.
     steps, presence = with_presence(steps, fields)
     unwritten = unwritten_paths(programs_to_effects(route.programs), route.reached)

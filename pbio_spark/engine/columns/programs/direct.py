@@ -17,7 +17,7 @@ from typing import NamedTuple
 import pyarrow as pa
 
 from ecode.in_a_row import EACH
-from morph.analysis.slots import record_to_slots
+from morph.analysis.slots import list_prefixes, record_to_slots
 from morph.chains.narrowing import MIN_PASSED_FIELDS
 from morph.chains.record_route import RecordRoute
 from morph.effects import can_trap
@@ -38,11 +38,13 @@ class ColumnGroup:
 
     Attributes:
         fields: the fields that they show, in the record type at the end of the route.
+        leaves: the innermost values of these fields that the query selects. The others cannot make a record bad.
         is_optional: whether they are null where they cannot be computed.
     """
 
     spec: ColumnSpec
     fields: tuple[Path, ...]
+    leaves: tuple[Path, ...]
     is_optional: bool = False
 
 
@@ -101,6 +103,7 @@ def split_columns(form: Format, route: RecordRoute, spec: ColumnSpec) -> SplitCo
 
     direct: list[Path] = []
     groups: dict[_GroupKey, dict[Path, Path]] = {}
+    selected: set[Path] = set()
     for column, stored in zip(columns, traced, strict=True):
         if stored is not None:
             direct.append(column.path)
@@ -113,6 +116,7 @@ def split_columns(form: Format, route: RecordRoute, spec: ColumnSpec) -> SplitCo
                 direct.append(part.path)
                 continue
             leaves = list(_find_leaves(part, field, {}))
+            selected.update(path for leaf in leaves for path in leaf.parts.values())
             if len(leaves) > 1 and find_fallible(plan.select([field]), route):
                 # This is a map of structures, in which a value that cannot be computed must make no other null.
                 for leaf in leaves:
@@ -135,7 +139,9 @@ def split_columns(form: Format, route: RecordRoute, spec: ColumnSpec) -> SplitCo
     computed = []
     for key, parts in groups.items():
         group_spec = replace(spec, schema=pruned(spec.schema, parts))
-        computed.append(ColumnGroup(group_spec, tuple(parts.values()), key.is_optional))
+        fields = set(parts.values())
+        innermost = tuple(path for path in sorted(selected) if not fields.isdisjoint(list_prefixes(path)))
+        computed.append(ColumnGroup(group_spec, tuple(parts.values()), innermost, key.is_optional))
     return SplitColumns(direct_plan, tuple(computed))
 
 

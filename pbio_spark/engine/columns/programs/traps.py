@@ -55,7 +55,7 @@ def _hint_at_refusal(remark: str, *, is_step: bool) -> str:
     """A step between versions is the sender's, and the reader can only avoid or replace it."""
     remedies: list[str] = [_READ_AS_SENT] * is_step
     if remark.endswith(DECIMAL_MISFIT):
-        remedies.append(Remedy("give the decimal a value for such floats with the option {defaults}"))
+        remedies.append(Remedy("give such floats a value with the option {defaults}, or in a list by an `upgrade`"))
     elif f"{ASSIGNED_MISFIT} in line" in remark:
         remedies.append("let the program limit the value, or cast it to that type if it may wrap")
     elif f"{WRAPS} in line" in remark:

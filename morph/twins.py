@@ -221,6 +221,17 @@ def with_masks(record: Record) -> Record:
     return masked
 
 
+def with_array_bits(record: Record, paths: Collection[Path]) -> Record:
+    """The twin of a record type with bits in place of the pointers to some arrays."""
+    for path in paths:
+        holder, field = struct_at(record, path[:-1]), record_to_fields(record)[path]
+        if isinstance(field.type, Pointer):
+            fields = tuple(replace(own, type=field.type.target) if own == field else own for own in holder.fields)
+            structs = (replace(holder, fields=fields) if struct == holder else struct for struct in record.structs)
+            record = with_null_bit(Record(tuple(structs)), path)
+    return record
+
+
 def with_null_bit(record: Record, path: Path) -> Record:
     """The twin of a record type in which a field that cannot be null has a bit in the mask of its structure."""
     holder = field_at(record, path[:-1])

@@ -19,6 +19,7 @@ from morph.transforms import Route
 from morph.twins import (
     has_null_elements,
     is_nullable,
+    list_fixed_arrays,
     list_values_in_containers,
     with_marked_elements,
     with_null_bit,
@@ -142,6 +143,17 @@ class FormatPlan:
                 reached = with_null_bit(reached, path)
         padded = {path[: len(array)] for path, source in self.foreign.items() for array in source.padded}
         return with_marked_elements(reached, padded)
+
+    @property
+    def resized(self) -> frozenset[str]:
+        """The outermost columns, in lower case, with structures in a fixed array that has another length as stored."""
+        stored = list_fixed_arrays(self.record)
+        return frozenset(
+            path[0].lower()
+            for path, source in self.foreign.items()
+            for array, length in (list_fixed_arrays(source.reference) if source.reference else {}).items()
+            if path[: len(array)] == array != path and stored.get(array, length) != length
+        )
 
     def effect_at(self, path: Path) -> Effect:
         """Return what a field of `reached` is in terms of the stored fields."""

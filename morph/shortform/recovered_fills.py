@@ -16,6 +16,7 @@ from morph.analysis.pointees import without_pointees
 from morph.analysis.slots import Slot, list_prefixes, record_to_slots, slot_to_path
 from morph.comparison.convertible import shape
 from morph.effects import (
+    Copy,
     Unwritten,
     effect_to_assignment,
     find_exact_source,
@@ -31,20 +32,22 @@ from morph.shortform.factors import SAME
 from morph.shortform.inverse import add_structures
 from morph.shortform.recovery import recover_expressions
 from morph.shortform.writer import Fill, ProgramDraft, Take
-from morph.units import Path, record_to_leaves
+from morph.units import Path, record_to_leaves, struct_at
 
 _VARIABLE = re.compile(r"(?<![\w.])v\d+\b")
 
 
-def recover_fills(program: Program, names: Collection[str]) -> dict[Path, Fill]:
-    """Find what fills each part of some outermost fields. Raises NotExpressibleError."""
+def recover_fills(program: Program, fields: Collection[Path]) -> dict[Path, Fill]:
+    """Find what fills each part of some fields. Raises NotExpressibleError."""
     target = parameter_type(program, Mode.OUT)
     effects = programs_to_effects([program])
     fills: dict[Path, Fill] = {}
     for path in record_to_leaves(target):
-        if path[0] not in names or isinstance(effects[path], Unwritten):
+        if not any(outer in fields for outer in list_prefixes(path)) or isinstance(effects[path], Unwritten):
             continue
         assigned = effect_to_assignment(program_to_value_effects(program)[path])
+        if isinstance(assigned, Copy) and path[-1] in struct_at(target, path[:-1]).controls:
+            continue  # an array brings its count
         has_cast = assigned is not None and casts_to_float32(assigned.operations)
         if not has_cast and (origin := find_exact_source(effects[path])):
             fills[path] = Take(origin, SAME)

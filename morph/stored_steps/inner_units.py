@@ -70,7 +70,9 @@ def convert_inner_units(program: Program) -> str:
 def _draft(program: Program, names: Collection[str], unconverted: Mapping[Path, Path]) -> ProgramDraft:
     new = with_inner_units(parameter_type(program, Mode.IN))
     old = with_inner_units(parameter_type(program, Mode.OUT))
-    fills = recover_fills(program, names) | {path: Take(origin) for path, origin in unconverted.items()}
+    fills = recover_fills(program, {(name,) for name in names}) | {
+        path: Take(origin) for path, origin in unconverted.items()
+    }
     draft = ProgramDraft(new, old, add_structures(fills, new, old), by_name=False)
     for gap in draft.gaps.values():
         if gap is not NO_SOURCE:

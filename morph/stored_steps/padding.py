@@ -67,7 +67,8 @@ from morph.units import Path, record_to_fields
 _NANS = re.compile(r"for \((i\d+_*) = \d+; \1 < \d+; \1\+\+\) [^\n;]+\[\1\] = 0\.0 / 0\.0;\n")
 """The statement by which a generated program pads an array of floats."""
 
-_COUNTER = "padded_element"
+_COUNTER = "i1000"
+"""Named as generated counters are, so that the statement still counts as a generated one."""
 
 type _Edit = tuple[int, int, str]
 """The start and the end of a part of a program, and the text in its place."""
@@ -159,7 +160,7 @@ def _list_edits(program: Program, path: Path, marks: str | None, filling: _Filli
             ranges = _list_ranges(filling.unwritten)
             loops = (f"for ({_COUNTER} = {start}; {_COUNTER} < {end}; {_COUNTER}++) {mark} " for start, end in ranges)
             padding = f"long {_COUNTER}; {''.join(loops)}"
-        yield site.around, site.around, f"{{ {padding}"
+        yield site.around, site.around, f"{{\n    {padding}"
         end = _find_end(program, site.around)
         # A generated statement has its line to itself, apart from a comment.
         rest = re.compile(r"[ \t]*(//[^\n]*)?(?=\n)").match(text, end)

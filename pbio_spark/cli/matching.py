@@ -10,7 +10,6 @@ import math
 import os
 import re
 from collections.abc import Mapping
-from dataclasses import replace
 from functools import cache
 from typing import Annotated
 
@@ -114,7 +113,6 @@ def match(
         ):
             print(printable_lines(problem))
     _print_renames(answers, types, planner)
-    _print_forgotten(answers, FormatPlanner(history, replace(reader, policy=Policy(same_name=not any_name))))
     if not all(isinstance(answer, Resolution) for answer in answers):
         raise typer.Exit(1)
 
@@ -125,18 +123,6 @@ def _print_renames(answers: list[Resolution | Rejection], types: dict[str, Recor
         for best in answer.considered[:1]:
             for new, old in suspected_renames(history.graph.known(best.reached), types[best.wanted]).items():
                 print(printable(f"{history.labels[answer.incoming]}: {new} may be called {old} there; {RENAMED}"))
-
-
-def _print_forgotten(answers: list[Resolution | Rejection], by_default: FormatPlanner) -> None:
-    """A low threshold passes over a transform that forgets a field, and matches by name. Most readers do not."""
-    for answer in answers:
-        usual = by_default.plan(answer.incoming).answer
-        if not (isinstance(answer, Resolution) and isinstance(usual, Resolution)):
-            continue
-        if forgotten := ", ".join(name for name in usual.unwritten if name not in answer.unwritten):
-            label = by_default.history.labels[answer.incoming]
-            outcome = f"readers with the default thresholds get null for {forgotten}, which no transform writes"
-            print(printable(f"{label}: {outcome}"))
 
 
 def lineage(

@@ -138,3 +138,14 @@ def test_padded_rows_can_be_written_again():
     put(SHORT, {"id": 1, "cells": [4, 5]})
     pbio.write(pbio.scan("in", readerFormat=LONG), "copy")
     assert pbio.read_arrow("copy")["cells"].to_pylist() == [[4, 5, None]]
+
+
+def test_a_table_joins_the_members_of_structures_in_a_longer_array():
+    old, new = (pack(f"cell[{n}]", cell={name: "int16", "k": "int16"}) for n, name in ((1, "u"), (2, "v")))
+    put(old, {"id": 1, "cells": [{"u": 1, "k": 2}]})
+    row = {"id": 2, "cells": [{"v": 3, "k": 4}, {"v": 5, "k": 6}]}
+    put(pbio.evolve(old, new, changes={"cells.u": "cells.v"}), row, path="in/2.ffs")
+    assert read()["cells"] == [
+        [{"u": 1, "k": 2, "v": 1}, None],
+        [{"u": 3, "k": 4, "v": 3}, {"u": None, "k": 6, "v": 5}],
+    ]

@@ -68,15 +68,15 @@ def test_a_count_of_zero_gives_empty_arrays(tmp_path):
 
 
 @pytest.mark.more
-def test_an_array_that_the_newer_type_lacks_keeps_its_zeros(tmp_path):
+def test_an_array_that_the_newer_type_lacks_is_null(tmp_path):
     new = {"trace": {"id": "int32", "n": "int32", "millivolts": "float64[n]"}}
     write(tmp_path, (pbio.evolve(OLD, new, make_loop(), changes={}), {"millivolts": [1.0, 2.0]}))
-    assert read(tmp_path, "trace@1", "flags") == [[0, 0]]
+    assert read(tmp_path, "trace@1", "flags") == [None]
 
 
-def test_a_program_without_changes_is_the_whole_step(tmp_path):
+def test_a_program_without_changes_gets_the_copy_too(tmp_path):
     write(tmp_path, (pbio.evolve(OLD, NEW, make_loop().replace("int i;", "int i; old.id = new.id;")), NEW_ROW))
-    assert read(tmp_path, "trace@1", "flags") == [[0, 0]]
+    assert read(tmp_path, "trace@1", "flags") == [[5, 6]]
 
 
 def test_a_newer_reader_gets_null_for_the_arrays_that_no_inverse_fills(tmp_path):

@@ -85,7 +85,7 @@ def _compile_columns(
         return direct
     first, *others = (_compile_group(form, route, group) for group in columns.computed)
     beside: tuple[Converter | ProgramConverter, ...] = (*others, direct) if columns.plan.schema else tuple(others)
-    return replace(first, beside=beside, schema=spec.schema)
+    return replace(first, beside=beside, schema=spec.schema, resized=route.plan.resized if route.plan else frozenset())
 
 
 @reporting_gaps()

@@ -106,6 +106,7 @@ class ProgramConverter:
         beside: the converters of the columns that the pipeline does not compute.
         schema: the columns of the pipeline and of `beside` together, in the reader's order.
         is_optional: whether the pipeline computes only optional columns.
+        resized: see `JoiningDecoder`.
     """
 
     programs: Programs
@@ -115,6 +116,7 @@ class ProgramConverter:
     beside: tuple[Converter | ProgramConverter, ...] = ()
     schema: pa.Schema | None = None
     is_optional: bool = False
+    resized: frozenset[str] = frozenset()
     compiled: ClassVar[None] = None
     plan: ClassVar[None] = None
     is_filter: ClassVar[bool] = False
@@ -143,7 +145,7 @@ class ProgramConverter:
         if self.is_optional:
             decoder = OptionalDecoder(decoder)
         others = [other.decoder(most_bytes) for other in self.beside]
-        return JoiningDecoder([decoder, *others], self.schema) if others else decoder
+        return JoiningDecoder([decoder, *others], self.schema, self.resized) if others else decoder
 
     def decoded(self, result: BatchResult) -> Decoded:
         """Turn the pipeline's output into rows, for a caller that has run it without a decoder."""

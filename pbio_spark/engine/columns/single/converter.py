@@ -138,7 +138,7 @@ def _to_join(type_: pa.DataType) -> Callable[[Sequence[Any]], Any] | None:
 
     def join_lists(values: Sequence[Any]) -> Any:
         lists = [value for value in values if value is not None]
-        alike = (value for value in lists if len(value) == len(lists[0]))
-        return list(map(join_items, zip(*alike, strict=True))) if lists else None
+        # Lists of different lengths raise a ValueError, which leaves the record to the decoder of batches.
+        return list(map(join_items, zip(*lists, strict=True))) if lists else None
 
     return join_lists

@@ -15,6 +15,7 @@ from morph.analysis.slots import list_prefixes
 from morph.effects import Unwritten, effect_at, effect_to_assignment
 from morph.history import History
 from morph.meanings.trials import TrialResult
+from morph.shortform.storage_changes import count_readers
 from morph.transforms import Route
 from morph.units import Path, record_to_fields
 from pbio_spark.base.refusal import refusal
@@ -100,7 +101,9 @@ def _trace_back(history: History, route: Route, field: Path) -> Iterator[tuple[R
             yield route[:place], field, field
         elif isinstance(effect, Unwritten) and step.is_derived:
             link = history.meanings.find_links(step.invert()).get(field)
-            if link and history.meanings.check_step(step.invert(), field, link.path) is TrialResult.HOLDS:
+            # A field that several expressions read is split among them, as into dollars and cents.
+            is_whole = count_readers(graph.program(step.invert()))[field] == 1
+            if link and is_whole and history.meanings.check_step(step.invert(), field, link.path) is TrialResult.HOLDS:
                 yield route[:place], link.path, field
         if (assignment := effect_to_assignment(effect)) is None or len(assignment.sources) != 1:
             return

@@ -24,7 +24,7 @@ from ecode.typed import Assign, CompoundAssign, walk
 from ecode.typed.walking import is_of_output
 from ecode.types import Field, Record
 from morph.comparison.convertible import shape
-from morph.effects import parameter_type
+from morph.effects import Unwritten, effect_at, parameter_type, programs_to_effects
 from morph.errors import MorphError
 from morph.refusals import OVERFLOW, TRAP
 from morph.shortform.exact import TermReader, make_exact
@@ -182,12 +182,17 @@ def _is_generated_copy(program: Program, path: Path) -> bool:
     return False
 
 
-def check_places(old: Record, new: Record, ecode: str, upgrade: Changes) -> Iterator[Suspect]:
+def check_places(old: Record, new: Record, ecode: str, changes: Changes, upgrade: Changes) -> Iterator[Suspect]:
     """The parts of a complete step that would work for a single value, but do not inside its list or map.
 
     Raises MORPH_BAD_TRANSFORM.
     """
     program = compile_transform(ecode, new, old)
+    for name in (name for name, text in changes.items() if text is not None):
+        path = text_to_path(name, old) or ()
+        if len(path) > 1 and isinstance(effect_at(programs_to_effects([program]), path), Unwritten):
+            reason = f"changes[{name!r}] is not used, since `ecode` writes the list or the structure around that field"
+            yield Suspect(reason, "fill the field in `ecode` too, or let `ecode` write only fields inside the list")
     fills = parse_fills(upgrade, "upgrade", old, new)
     for path, gap in draft_upgrade(old, new, fills)[0].gaps.items() if fills else ():
         if gap is not NO_SOURCE and len(shape(find_field(new, path).type).dims) > 1:

@@ -137,7 +137,7 @@ def evolve(
         transform = replace(transform, upgrade=tuple((dict(carried.upgrade) | dict(transform.upgrade)).items()))
         own = transform_to_opt_info(carried), *upgrade_to_opt_info(carried)
         new = _with_blocks(new, tuple(block for block in new.structs[0].opt_info if block not in own))
-    misplaced = list(check_places(old.record, new.record, transform.ecode, dict(transform.upgrade)))
+    misplaced = list(check_places(old.record, new.record, transform.ecode, changes or {}, dict(transform.upgrade)))
     for suspect in suspects_to_doubts([*check_step(old.record, new.record, changes, ecode, upgrade), *misplaced]):
         _report(suspect, strict)
     return with_transforms(new, [transform], history)

@@ -97,7 +97,7 @@ def test_a_table_does_not_join_lists_that_a_step_has_filtered():
     with pytest.raises(pbio.PbioError, match=r"PBIO_CANNOT_MERGE.*differ in length"):
         read()
     assert read(mode="DROPMALFORMED")["items"] == [[], [{"x": 1, "y": 1}]]
-    assert read(readerFormat="r@2", onUnfilled="ignore")["items"][2] == [{"y": 0}, {"y": 2}]
+    assert read(path="in/2.ffs", readerFormat="r@2")["items"][1] == [{"y": 0}, {"y": 2}]
 
 
 @pytest.mark.parametrize(
@@ -113,3 +113,12 @@ def test_a_null_list_inside_a_list_stays_null_beside_any_field(kind, changes, co
     version = pbio.evolve(old, new, code, changes={**changes, "items.v": "items.w"})
     put(version, {"items": [{"x": 7, "w": None}, {"x": 7, "w": [1]}]})
     assert read(readerFormat=old)["items"] == [[{"a": value, "n": 0, "v": None}, {"a": value, "n": 1, "v": [1]}]]
+
+
+def test_evolve_doubts_an_entry_of_changes_that_its_program_would_silence():
+    old, new = listing(a="int32", v="int32"), listing(x="int32", w="int32")
+    loop = "for (i = 0; i < new.items_count; i++) old.items[i].a = new.items[i].x;"
+    with pytest.raises(pbio.PbioError, match=r"PBIO_DOUBTFUL_CODE.*items\.v.* is not used"):
+        pbio.evolve(old, new, f"int i; old.items_count = new.items_count; {loop}", changes={"items.v": "items.w"})
+    put(pbio.evolve(old, new, f"int i; {loop}", changes={"items.v": "items.w"}), {"items": [{"x": 1, "w": 2}]})
+    assert read(readerFormat=old) == {"items": [[{"a": 1, "v": 2}]]}

@@ -6,7 +6,7 @@ import pytest
 
 import pbio_spark as pbio
 from tests.evolution.laws.runs import without_compiler
-from tests.evolution.laws.spelled import outcome, store, to_field
+from tests.evolution.laws.spelled import store, to_field
 
 pytestmark = pytest.mark.more
 
@@ -79,7 +79,7 @@ def test_a_null_list_in_a_list_stays_null_beside_a_column_that_replaces_nulls(tm
     assert columns == [[stops] * 2] * 3
 
 
-def test_a_null_list_that_a_step_cannot_pass_on_makes_a_bad_record(tmp_path):
+def test_a_null_list_stays_null_beside_a_field_that_tests_for_null(tmp_path):
     def order(unit, name):
         site = {"stops": "stop[]", name: "*int32"}
         return {"order": {"site": "site"}, "site": site, "stop": {"waits": time_in(unit, "*(int64[])")}}
@@ -87,7 +87,7 @@ def test_a_null_list_that_a_step_cannot_pass_on_makes_a_bad_record(tmp_path):
     step = {"changes": {"site.a": "site.b"}, "upgrade": {"site.b": "present(site.a) ? site.a : 0"}}
     evolved = pbio.evolve(order("s", "a"), order("ms", "b"), **step)
     store(tmp_path / "1.ffs", order("s", "a"), {"site": {"stops": [{"waits": None}]}})
-    assert outcome(pbio.read_arrow, tmp_path, readerFormat=evolved) == "PBIO_VALUE_BEYOND_TYPE"
+    assert list(pbio.read(tmp_path, readerFormat=evolved)) == [{"site": {"stops": [{"waits": None}], "b": 0}}]
 
 
 def test_the_table_of_all_versions_converts_a_decimal_in_a_nullable_map(tmp_path):

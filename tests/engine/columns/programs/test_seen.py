@@ -388,7 +388,7 @@ def test_a_transform_that_cannot_be_compiled_gives_way_to_the_next_best(
 def test_batches_of_what_programs_make_keep_to_their_size() -> None:
     old_type = record("m", [Field("n", INT32), Field("v", Array(UINT8, ("n",)))])
     old = record_to_format(old_type)
-    new = evolve(old, record_to_format(record("m", [Field("k", INT32)])), "{ old.n = new.k; }")
+    new = evolve(old, record_to_format(record("m", [Field("k", INT32)])), "{ old.n = new.k; old.v[0] = 0; }")
     plain = record_to_format(record("m", [Field("n", INT64)]))
     sizes = [100_000] * 40 + [900_000] + [5] * 20
     records: list[tuple[Format, dict[str, Any]]] = []

@@ -31,6 +31,9 @@ RETURN_MISFIT = "becomes zero"
 DECIMAL_MISFIT = "is NaN, or too large for its decimal"
 """The reasons of the checks that readers add to a program (`chains.checks`). All but the last go on with a line."""
 
+NULL_IN = "a null in "
+"""How the reason begins if a null reaches a part of hand-written code that needs a value (`null_flags`)."""
+
 _MARK = ";  // bad record: "
 _STORED_TYPE = re.compile(
     rf"(?<={_MARK})(?P<field>[\w.]+) \([\w\[\]]+\)(?= (?:{MISFIT}|{RESULT_MISFIT}|{ASSIGNED_MISFIT} .*)$)", re.MULTILINE

@@ -61,7 +61,7 @@ def to_nullable_twin(record: Record) -> Record:
                 notes, bits = replace(notes, null_bit=bits), bits + 1
             else:
                 notes = replace(notes, null_bit=None)
-            if isinstance(type_, Array) and _may_mark(type_, notes):
+            if isinstance(type_, Array) and may_mark(type_, notes):
                 notes = replace(notes, null_items=(marks := field.notes.null_items or f"nulls of {field.name}"))
                 fields.append(Field(marks, Array(UINT8, type_.dims[:1]), Notes(hidden=True)))
             fields.append(Field(field.name, type_, notes))
@@ -171,7 +171,7 @@ def _with_marks(record: Record, paths: Collection[Path] | None, *, of_structures
             is_chosen = chosen is None or (struct.name, field.name) in chosen
             is_open = is_chosen and not (field.notes.hidden or has_null_elements(field))
             is_open &= of_structures or not any(references(array))
-            if is_open and isinstance(array, Array) and _may_mark(array, field.notes):
+            if is_open and isinstance(array, Array) and may_mark(array, field.notes):
                 fields.append(replace(field, notes=replace(field.notes, null_items=marks)))
                 fields.append(Field(marks, Array(UINT8, array.dims[:1]), Notes(hidden=True)))
             else:
@@ -199,7 +199,7 @@ def with_null_values(record: Record, paths: Collection[Path]) -> Record:
     return record
 
 
-def _may_mark(array: Array, notes: Notes) -> bool:
+def may_mark(array: Array, notes: Notes) -> bool:
     """Whether it is a list of numbers, wide decimals included, or of structures that are no entries or wrappers."""
     if array.element == CHAR:
         return array.dims[1:] == (16,) and (notes.logical or "").startswith(DECIMAL)

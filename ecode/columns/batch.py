@@ -125,7 +125,7 @@ class BatchProgram:
         sink = ColumnSink(made, last.limits.output_bytes)
         types = {p.name: last.typed.param_types[p.name] for p in last.params if p.mode is Mode.PARAM}
         blocks = {name: ColumnBinding(name, type_, is_block=True) for name, type_ in types.items()}
-        shared = Shared([(n, p.typed) for n, p in zip(names, programs, strict=True)], blocks)
+        shared = Shared([(n, p.typed) for n, p in zip(names, programs, strict=True)], blocks, knows_nulls=True)
         following = _following(programs, {made: sink} if has_output else {}, shared, morphs, find, absences)
         (given,) = (p.name for p in first.params if p.mode is Mode.IN)
         event = typed_to_numba(

@@ -149,8 +149,10 @@ def _default(field: Field, structs: Structs, *, is_null: bool) -> Any:
         return to_memory(default, field.type, structs, field.name)
     if isinstance(field.type, Ref):
         # Every field of an absent structure is null.
-        fields = structs[field.type.name].fields
-        return RecordValue([fresh(f.type, structs) for f in fields], frozenset(range(len(fields))))
+        struct = structs[field.type.name]
+        zeros = ((inner, fresh(inner.type, structs)) for inner in struct.fields)
+        values = [[0xFF] * len(zero) if is_null and inner is struct.null_bits else zero for inner, zero in zeros]
+        return RecordValue(values, frozenset(range(len(values))))
     return fresh(field.type, structs)
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -40,12 +40,20 @@ class Row:
 
     Args:
         programs, names, morphs: as for `BatchProgram.in_row`.
+        fit: gives a value the form of a program's input type, as a binding does for a kernel.
 
     Raises:
         ParameterError: the programs give one state different types.
     """
 
-    def __init__(self, programs: Sequence[Program], names: Sequence[str] = (), morphs: int = 0) -> None:
+    def __init__(
+        self,
+        programs: Sequence[Program],
+        names: Sequence[str] = (),
+        morphs: int = 0,
+        fit: Callable[[Any, Record], Any] | None = None,
+    ) -> None:
+        self._fit = fit
         check_shared(param for program in programs for param in program.params)
         self.programs, self.names, self.morphs = tuple(programs), tuple(names) or row_names(len(programs)), morphs
         self._runs = [Interpreter(p.typed, p.limits, n) for p, n in zip(programs, self.names, strict=True)]
@@ -75,7 +83,8 @@ class Row:
         for number, (program, run) in enumerate(zip(self.programs, self._runs, strict=True)):
             blocks = {p.name: inputs[p.name] for p in program.params if p.mode is Mode.PARAM and p.name in inputs}
             try:
-                outcome = run.attempt({_input(program): value, **blocks}, after, frame)
+                given = value if self._fit is None else self._fit(value, _input_type(program))
+                outcome = run.attempt({_input(program): given, **blocks}, after, frame)
                 is_void = program.typed.returns is None or number < self.morphs
                 passed = is_void or bool(outcome.returned)
                 is_end = not passed or number == len(self.programs) - 1
@@ -86,7 +95,7 @@ class Row:
             if not passed:
                 break
             value = next(iter(outcome.outputs.values()), value)
-            if number < len(self.programs) - 1:
+            if number < len(self.programs) - 1 and self._fit is None:
                 value = _as_read(value, self.programs[number + 1])
         state.update(after)
         return RowOutcome(passed, value if passed else None, tuple(frame.log))
@@ -96,10 +105,15 @@ def _input(program: Program) -> str:
     return next(param.name for param in program.params if param.mode is Mode.IN)
 
 
-def _as_read(value: Any, program: Program) -> Any:
-    """The record without the fields that the next program does not know."""
+def _input_type(program: Program) -> Record:
     (record,) = (param.type for param in program.params if param.mode is Mode.IN)
     assert isinstance(record, Record)
+    return record
+
+
+def _as_read(value: Any, program: Program) -> Any:
+    """The record without the fields that the next program does not know."""
+    record = _input_type(program)
     return _known(value, record.structs[0], record)
 
 

@@ -22,15 +22,17 @@ from ecode.typed import (
     Read,
     Sequence,
     Structs,
+    Target,
     Typed,
     TypedProgram,
     Unset,
     ValueType,
     Variable,
+    is_of_input,
     rewritten,
     walk,
 )
-from ecode.typed.walking import has_assignment
+from ecode.typed.walking import has_assignment, has_effect, innermost_field
 from ecode.types import INT32, INT64, STRING, UINT8, Array, Basic, Kind, Pointer, Ref
 
 
@@ -40,7 +42,8 @@ def lower_nulls(program: TypedProgram) -> TypedProgram:
     An unset value is zero underneath. Assigning to it sets it again, and everything that contains it. Assigning a whole
     structure also copies its bits.
     """
-    fields = {(node.place.struct, node.place.name) for node in walk(program.body) if isinstance(node, Unset)}
+    unset = (innermost_field(node.place) for node in walk(program.body) if isinstance(node, Unset))
+    fields = {(field.struct, field.name) for field in unset if field is not None}
     for node in walk(program.body):
         if isinstance(node, CopyRecord) and isinstance(node.place.type, Ref):
             fields |= _fields_below(node.place.type, program.structs)
@@ -78,11 +81,13 @@ class _Lowering:
     def change(self, node: Typed) -> Typed:
         match node:
             case Unset(at=at, place=place):
-                return Sequence(at, None, self._nothing(place), Constant(at, INT32, 0))
-            case Present(at=at, place=FieldOf() as place) if (bits := self._byte(place)) is not None:
-                byte, bit = bits
-                masked = Arithmetic(at, INT32, "&", Convert(at, INT32, Read(at, UINT8, byte)), Constant(at, INT32, bit))
-                return Logical(at, INT32, "&&", node, Not(at, INT32, masked), tests_null_bit=True)
+                indexes, place = self._settled(place) if has_effect(place) else ([], place)
+                return Sequence(at, None, (*indexes, *self._nothing(place)), Constant(at, INT32, 0))
+            case Present(at=at, place=place) if has_effect(place):
+                indexes, place = self._settled(place)
+                return Sequence(at, INT32, tuple(indexes), self._test(replace(node, place=place)))
+            case Present():
+                return self._test(node)
             case Assign(place=place) | CompoundAssign(place=place) if self._marks(place):
                 assert isinstance(node, Assign | CompoundAssign)
                 indexes, place = self._settled(place) if _may_move(node) else ([], place)
@@ -91,6 +96,22 @@ class _Lowering:
                 indexes, place = self._settled(place)
                 return Sequence(node.at, None, (*indexes, *self._marks(place)), replace(node, place=place))
         return node
+
+    def _test(self, node: Present) -> Expression:
+        """Only an input knows which fields its event lacks. Any other place has just its mark, or is a null pointer."""
+        at, place = node.at, node.place
+        is_pointer = place.type == STRING or isinstance(place.type, Pointer)
+        if is_pointer and (isinstance(place, Element) or not is_of_input(place)):
+            return Not(at, INT32, Not(at, INT32, Read(at, place.type, place)))
+        mark: Expression | None = None
+        if isinstance(place, FieldOf) and (bits := self._byte(place)) is not None:
+            byte = Convert(at, INT32, Read(at, UINT8, bits[0]))
+            mark = Arithmetic(at, INT32, "&", byte, Constant(at, INT32, bits[1]))
+        elif isinstance(place, Element) and (item_mark := self._mark_of_item(place)) is not None:
+            mark = Read(at, UINT8, item_mark)
+        if not is_of_input(place):
+            return Constant(at, INT32, 1) if mark is None else Not(at, INT32, mark)
+        return node if mark is None else Logical(at, INT32, "&&", node, Not(at, INT32, mark), tests_null_bit=True)
 
     def _marks(self, place: Place) -> list[Expression]:
         """The bits that say whether a place, and all that contains it, is null."""
@@ -103,8 +124,8 @@ class _Lowering:
                         marks.append(self._marked(at, is_null=False))
                     at = outer
                 case Element(array=FieldOf() as array) if (array.struct, array.name) in self.unset:
-                    mark = self._mark_of_item(array, at)
-                    marks += [] if mark is None else [mark]
+                    mark = self._mark_of_item(at)
+                    marks += [] if mark is None else [Assign(at.at, UINT8, mark, Constant(at.at, UINT8, 0))]
                     at = array
                 case Element(array=outer):
                     at = outer
@@ -112,8 +133,10 @@ class _Lowering:
                     at = None
         return marks
 
-    def _mark_of_item(self, array: FieldOf, item: Element) -> Expression | None:
+    def _mark_of_item(self, item: Element) -> Element | None:
         """The mark that says whether an element is null, if its array has marks."""
+        if not isinstance(array := item.array, FieldOf):
+            return None
         struct = self.structs[array.struct]
         field = struct.find(array.name)
         marks = None if field is None or field.notes.null_items is None else struct.find(field.notes.null_items)
@@ -121,7 +144,7 @@ class _Lowering:
             return None
         at = item.at
         beside = FieldOf(at, marks.type, array.record, array.struct, marks.name)
-        return Assign(at, UINT8, Element(at, UINT8, beside, item.index), Constant(at, UINT8, 0))
+        return Element(at, UINT8, beside, item.index)
 
     def _settled(self, place: Place) -> tuple[list[Expression], Place]:
         """The place with its indexes in variables, so that it can be repeated, and what sets these variables."""
@@ -138,16 +161,24 @@ class _Lowering:
                     indexes.append(Assign(at, INT64, local, Convert(at, INT64, index)))
                     index = Read(at, INT64, local)
                 return indexes, replace(place, array=outer, index=index)
+            case Target(pointer=Read(place=outer) as pointer):
+                indexes, outer = self._settled(outer)
+                return indexes, replace(place, pointer=replace(pointer, place=outer))
         return [], place
 
-    def _nothing(self, place: FieldOf) -> tuple[Expression, ...]:
+    def _nothing(self, place: Place) -> tuple[Expression, ...]:
         if place.type == STRING or isinstance(place.type, Pointer):
             return (Assign(place.at, place.type, place, Constant(place.at, place.type, None)),)
         cleared: tuple[Expression, ...] = ()
         if isinstance(place.type, Basic):
             nothing = Constant(place.at, place.type, 0.0 if place.type.kind is Kind.FLOAT else 0)
             cleared = (Assign(place.at, place.type, place, nothing),)
-        return (*cleared, self._marked(place, is_null=True))
+        if isinstance(place, FieldOf):
+            return (*cleared, self._marked(place, is_null=True))
+        assert isinstance(place, Element)
+        mark = self._mark_of_item(place)
+        assert mark is not None
+        return (*cleared, Assign(place.at, UINT8, mark, Constant(place.at, UINT8, 1)))
 
     def _marked(self, place: FieldOf, *, is_null: bool) -> CompoundAssign:
         bits = self._byte(place)

@@ -43,6 +43,7 @@ from ecode.typed import (
     place_text,
     root,
 )
+from ecode.typed.walking import innermost_field
 from ecode.types import (
     CHAR,
     FLOAT32,
@@ -400,8 +401,8 @@ def _call(context: Context, node: syntax.Call) -> Expression:
         if len(node.arguments) != 1:
             raise context.wrong_type(node.at, "'present' takes one field")
         where = place(context, node.arguments[0])
-        if not isinstance(where, FieldOf) or not (isinstance(root(where), Parameter) or is_of_input(where)):
-            raise context.wrong_type(node.at, "'present' asks about a field of a parameter")
+        if innermost_field(where) is None or not (isinstance(root(where), Parameter) or is_of_input(where)):
+            raise context.wrong_type(node.at, "'present' asks about a field of a parameter, or an element of one")
         return Present(node.at, INT32, where)
     if name == "unset" and not any(name in scope.names for scope in context.scopes):
         return _unset(context, node)

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import TypeAlias
 
 from ecode.environment import Function
-from ecode.typed.places import FieldOf, Place, Typed, ValueType
+from ecode.typed.places import Element, FieldOf, Place, Typed, ValueType
 from ecode.types import Basic, Pointer
 
 
@@ -201,7 +201,7 @@ class Character(Typed):
 
 @dataclass(frozen=True, slots=True)
 class Present(Typed):
-    """`present(place)`: 0 if the field is absent from the event."""
+    """`present(place)`: 0 if the field or the element is absent from the event."""
 
     type: Basic
     place: Place
@@ -212,7 +212,7 @@ class Unset(Typed):
     """`unset(place)`: the field becomes null. A pass lowers it, so engines never see it."""
 
     type: None
-    place: FieldOf
+    place: FieldOf | Element
 
 
 Expression: TypeAlias = (

@@ -7,7 +7,7 @@ from dataclasses import fields, replace
 from typing import Any, cast
 
 from ecode.environment import Mode
-from ecode.typed.expressions import AddressOf, Assign, CompoundAssign, Expression, Read
+from ecode.typed.expressions import AddressOf, Assign, Call, CompoundAssign, CopyRecord, Expression, Read, Unset
 from ecode.typed.places import Element, FieldOf, Local, Parameter, Place, Target, Typed, Variable
 
 _PLAIN = frozenset({"at", "type", "op", "name", "struct", "param", "variable", "resizes"})
@@ -111,6 +111,22 @@ def is_of_output(place: Place) -> bool:
 def has_assignment(node: Typed) -> bool:
     """Whether evaluating a node assigns something, so that it must not be evaluated twice."""
     return any(isinstance(part, Assign | CompoundAssign) for part in walk(node))
+
+
+def has_effect(node: Typed) -> bool:
+    """Whether evaluating a node changes anything, or calls a function that may."""
+    return any(
+        isinstance(part, Assign | CompoundAssign | CopyRecord | Unset)
+        or (isinstance(part, Call) and not part.function.is_pure)
+        for part in walk(node)
+    )
+
+
+def innermost_field(place: Place) -> FieldOf | None:
+    """A place itself if it is a field, or the field that it is an element of."""
+    while isinstance(place, Element):
+        place = place.array
+    return place if isinstance(place, FieldOf) else None
 
 
 def root(place: Place) -> Place:

@@ -102,11 +102,17 @@ class Shared:
 
     Args:
         programs: each with the prefix of its static variables in the host's state, which may be empty.
+        knows_nulls: whether the binding of the input says what is null, whatever marks the program's type has.
     """
 
     def __init__(
-        self, programs: Sequence[tuple[str, TypedProgram]], blocks: Mapping[str, Binding] = MappingProxyType({})
+        self,
+        programs: Sequence[tuple[str, TypedProgram]],
+        blocks: Mapping[str, Binding] = MappingProxyType({}),
+        *,
+        knows_nulls: bool = False,
     ) -> None:
+        self.knows_nulls = knows_nulls
         self.frame, self.literals, self.blocks = MemoryBlock("frame"), Literals(), blocks
         self.statics = StaticsText(programs)
         self.inputs: dict[int, NullAwareBinding] = {}
@@ -129,7 +135,7 @@ class ProgramWriter:
         self.emitter, self.frame = emitter or Emitter(), shared.frame
         stored = Stored(program.structs, self.frame, limits.output_bytes)
         self.code = Code(program, self.emitter, stored, self.frame, shared.literals, self._finish)
-        self.statics, self._inputs = shared.statics, shared.inputs
+        self.statics, self._inputs, self._knows_nulls = shared.statics, shared.inputs, shared.knows_nulls
         self.nodes = list(walk(program.body))
         self.pointed = {base_of(node.place) for node in self.nodes if isinstance(node, AddressOf)}
         self.is_morph = False
@@ -223,7 +229,7 @@ class ProgramWriter:
                 code.roots[param.name] = (code.stored, Scattered(type_, (emitter.temp(f"1 * {flag}"),)))
                 continue
             binding = self.bindings[param.name]
-            if param.mode is Mode.IN and (self.is_morph or self._inputs):
+            if param.mode is Mode.IN and self._knows_nulls:
                 binding = self._inputs[emitter.program] = NullAwareBinding(binding, type_, self.program.structs)
             site = binding.root(emitter)
             if not isinstance(param.type, Record):

@@ -19,14 +19,18 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 import ecode
+from ecode.analysis.bounds import flat_statements
 from ecode.in_a_row import EACH, InputField, Inputs
 from ecode.passes.guard_statements import guard_statements
 from ecode.passes.narrow_output import narrow_output
 from ecode.program import replace_tree
+from ecode.typed import walk
 from ecode.types import STRING, Record, Struct
 from morph.analysis.dependences import Dependences
 from morph.analysis.slots import Slot, list_fields, list_prefixes, locate_values, record_to_slots, slot_to_path
 from morph.chains.checks import add_checks
+from morph.chains.null_flags.handwritten import find_handwritten
+from morph.chains.null_flags.keeping import keep_nulls
 from morph.comparison.convertible import shape
 from morph.effects import (
     Computed,
@@ -62,6 +66,10 @@ class InputNulls:
     record: Record
     absent: Collection[Path] = ()
     lost: Mapping[Path, Inputs] = field(default_factory=dict)
+
+    def may_be_null(self, slot: Slot) -> bool:
+        """Whether a slot may be null where the one around it is not. One that the type lacks may be."""
+        return record_to_slots(self.record).get(slot, True) or slot_to_path(slot) in self.absent
 
 
 class NullPropagation:
@@ -100,6 +108,7 @@ class NullPropagation:
         self._lost: dict[Path, Inputs] = {}
         self._refused: dict[Path, Inputs] = {}
         self._strings: set[Path] = set()
+        self._own_statements, self._own_fields = find_handwritten(program)
         self._trace_outputs(after)
 
     @property
@@ -133,19 +142,22 @@ class NullPropagation:
         may_be_null = any(can_be_null(source) or shape(source.type).core == STRING for source in sources)
         return may_be_null and not has_room and find_converted_bytes(self._program, path) is not None
 
-    @property
-    def output_nulls(self) -> InputNulls:
-        """What the next program meets; it expects any string to be null."""
+    def find_output_nulls(self, guarded: ecode.Program) -> InputNulls:
+        """What the next program meets after the result of `guard`; it expects any string to be null."""
         absent = self.nullable.keys() - self._strings
-        return InputNulls(self._output, absent, self._lost)
+        return InputNulls(parameter_type(guarded, ecode.Mode.OUT), absent, self._lost)
 
     def guard(self, *, fills_columns: bool) -> ecode.Program:
         """The part of the program that the fields need. It ends a record where a null element would count as zero."""
         refused = self._refused | self._lost if fills_columns else self._refused
         reason = f"gets a null in an array, where it {NOT_NULLABLE}"
         required = {f"{TRAP};{remark(path, reason)}": causes for path, causes in refused.items()}
-        sliced = self._running.checked if fills_columns else narrow_output(self._running.checked)
-        return replace_tree(self._program, guard_statements(sliced, self._find_preconditions, required))
+        guarded = replace_tree(
+            self._program, guard_statements(self._running.checked, self._find_preconditions, required)
+        )
+        if self._own_statements:
+            guarded = keep_nulls(guarded, self._incoming.may_be_null, written=self._program, among=self._own_statements)
+        return guarded if fills_columns else replace_tree(guarded, narrow_output(guarded.checked))
 
     @cached_property
     def _running(self) -> ecode.Program:
@@ -185,6 +197,12 @@ class NullPropagation:
                 origins.setdefault(parent, set()).update(origin[:-1] for origin in own_origins)
             if output.type == STRING:
                 self._strings.add(path)
+        for path in filter(self._has_flags, self.null_with):
+            self.null_with[path] &= self.null_with.get(path[:-1], _NONE)
+
+    def _has_flags(self, path: Path) -> bool:
+        """Whether hand-written code computes a value. That finds its own nulls, apart from those of its structure."""
+        return path in self._own_fields and path not in self._structures
 
     def _find_read_values(self, path: Path) -> set[Path]:
         """Find the values of the input that a field is made of. The counts of arrays do not count."""
@@ -208,6 +226,8 @@ class NullPropagation:
         slots |= looped
         causes = self._select_nullable(slots | self._find_counted(slots) if is_structure else slots)
         if is_structure and not isinstance(effect, Computed):
+            return causes
+        if self._has_flags(path) and not any(self._incoming.lost.get(source) for source in effect.sources):
             return causes
         per_element = {slot for slot in slots if self._is_null_per_element(slot) and not self._keeps_null(path, slot)}
         if any(inner in list_prefixes(path) for inner in list_inner_array_pointers(self._output)):
@@ -247,11 +267,8 @@ class NullPropagation:
 
     def _select_nullable(self, slots: Iterable[Slot]) -> Inputs:
         """Those slots of the input that may be null, and then in all elements of the arrays around them."""
-        stored = record_to_slots(self._incoming.record)
-        absent = self._incoming.absent
         fields = (slot for slot in slots if slot[-1] != EACH and not self._is_null_per_element(slot))
-        nullable = (slot for slot in fields if stored.get(slot, True) or slot_to_path(slot) in absent)
-        return frozenset(InputField(self._number, slot) for slot in nullable)
+        return frozenset(InputField(self._number, slot) for slot in filter(self._incoming.may_be_null, fields))
 
     def _is_null_per_element(self, slot: Slot) -> bool:
         """Whether a slot of the input may be null in one element, and not in the next."""
@@ -295,4 +312,8 @@ class NullPropagation:
         strict = self._guarded.statements[at].strict
         effects = (effect_at(self._before, slot_to_path(slot)) for slot in strict)
         is_dropped = any(isinstance(effect, Unwritten) and effect.default is None for effect in effects)
-        return None if is_dropped else self._select_nullable(strict)
+        return None if is_dropped else _NONE if self._is_handwritten(at) else self._select_nullable(strict)
+
+    def _is_handwritten(self, at: int) -> bool:
+        statements = flat_statements(self._running.checked.body) if self._own_statements else ()
+        return any(node.at == at for outer in statements if outer.at in self._own_statements for node in walk(outer))

@@ -43,6 +43,8 @@ class RecordRoute:
         reached: the record type whose fields fill the columns by name; None without a plan.
         filter, transform: the reader's programs, which run after the chain.
         seen: the record type for which the reader's programs were compiled.
+        reads_zero: whether they read a null as zero, as code does that a channel stored before release 2.0.
+        has_fixed_output: whether what `transform` makes is stored as its type is, rather than shown as columns.
         defaults: by path, the values of fields that may be missing at the end.
         counts: the fields of the reader's type that say how long an array is (see `record_to_counts`).
         warnings: why steps that could have been on the route cannot be used, each as its code and its text.
@@ -54,6 +56,8 @@ class RecordRoute:
     filter: ecode.Program | None = None
     transform: ecode.Program | None = None
     seen: Record | None = None
+    reads_zero: bool = False
+    has_fixed_output: bool = False
     defaults: Mapping[str, Default] = field(default_factory=dict)
     hops: Route = ()
     counts: Mapping[str, tuple[tuple[str, int], ...]] = field(default_factory=dict)

@@ -80,7 +80,7 @@ def route_to_steps(
                 propagation = NullPropagation(rewritten, len(steps), needed, nulls, before, after, idle[number])
             guarded = propagation.guard(fills_columns=fills_columns and is_last)
             steps.append(ChainStep(name, guarded, propagation.nullable))
-            nulls = propagation.output_nulls
+            nulls = propagation.find_output_nulls(guarded)
         if is_last or number + 1 in running:
             # What runs next reads defaults for the fields that are empty by now, also after skipped programs.
             defaults = dict(_list_unwritten(parameter_type(program, ecode.Mode.OUT), after, needed))

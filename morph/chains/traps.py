@@ -16,6 +16,7 @@ from ecode.typed import (
     Read,
     Statement,
     TypedProgram,
+    ValueType,
     Variable,
 )
 from ecode.types import INT32, Basic
@@ -46,7 +47,7 @@ class Traps:
         """Return an expression that is a trap unless a test holds."""
         return Choice(self.at, INT32, test, Constant(self.at, INT32, 0), trap)
 
-    def declare(self, type_: Basic) -> Local:
+    def declare(self, type_: ValueType) -> Local:
         """Return a new variable, which is zero at first."""
         number = len(self._variables)
         self._variables.append(Variable(f"check {number}", number, type_, False, False, self.at))
@@ -63,9 +64,11 @@ class Traps:
 
     def finish(self, body: Statement, *last: Statement) -> TypedProgram:
         """Return the program with a new body, and some statements after it; the same object if it has no trap."""
+        return self.rebuild(body, *last) if self._lines else self._program
+
+    def rebuild(self, body: Statement, *last: Statement) -> TypedProgram:
+        """`finish` for a body that may differ without any trap."""
         program = self._program
-        if not self._lines:
-            return program
         declared = (Declare(self.at, variable, ()) for variable in self._variables[len(program.variables) :])
         statements = body.statements if isinstance(body, Block) else (body,)
         return replace(

@@ -83,15 +83,16 @@ SUMMARY = StoredFormat("summary of a folder", 1, "PBIO_BAD_INDEX")
 """It is MessagePack. One of a later version is ignored."""
 SPACE = StoredFormat("channel space", 2, "PBIO_BAD_LOG")
 """Version 2 has the same content, and is written only when the log has been cut."""
-COMMIT = StoredFormat("commit", 9, "PBIO_BAD_LOG")
+COMMIT = StoredFormat("commit", 10, "PBIO_BAD_LOG")
 """Version 1 lacks the digest of the previous commit; before version 3, derivations have no state. Only a commit
 that creates a live channel is written as version 4, only one that evolves a channel as version 5, and only one that
 begins a writable block or writes to it as version 6. Version 7 binds code to another version than its parent's type.
-Version 8 cuts the log, and version 9 adds a version that a channel has skipped."""
-CHECKPOINT = StoredFormat("checkpoint of the log", 6, "PBIO_BAD_LOG", key="format")
+Version 8 cuts the log, version 9 adds a version that a channel has skipped, and version 10 has code that keeps
+nulls."""
+CHECKPOINT = StoredFormat("checkpoint of the log", 7, "PBIO_BAD_LOG", key="format")
 """Its key `version` is the number of a commit. Version 1 may state wrong limits for derivations of release 0.1.0.
 Version 3 is written only if the type of a channel has evolved, version 4 only with a writable block, version 5
-only after a cut, and version 6 only with a skipped version of a channel."""
+only after a cut, version 6 only with a skipped version of a channel, and version 7 only with code that keeps nulls."""
 FOLD = StoredFormat("fold", 1, "PBIO_BAD_LOG")
 """Version 2 is taken by the guards of a log that was cut, which no release reads."""
 BASE = StoredFormat("base of the log", 1, "PBIO_BAD_LOG")

@@ -265,7 +265,7 @@ def _knows_nulls(code: Code, place: Place) -> bool:
 
 
 def _present(code: Code, place: Place) -> str:
-    if isinstance(place, FieldOf) and _knows_nulls(code, place):
+    if isinstance(place, FieldOf | Element) and _knows_nulls(code, place):
         reader, site = located(code, place)
         return reader.present(code.emitter, site)
     if isinstance(place, Target) and isinstance(place.pointer, Read):

@@ -93,6 +93,8 @@ def commit_to_json(entry: Commit, version: int) -> bytes:
 
 def _least_version(change: AnyChange) -> int:
     """The first format version that has a change: a space stays open to earlier releases until it uses a later one."""
+    if isinstance(change, Create | Replace) and change.derivation is not None and change.derivation.keeps_nulls:
+        return 10
     if isinstance(change, Cut):
         return 8
     if (isinstance(change, Create | Replace) and change.input) or (isinstance(change, Replace) and change.is_step):

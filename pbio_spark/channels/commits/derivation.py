@@ -115,6 +115,7 @@ class Derivation:
         is_temporary: whether the channel goes with its last subscriber.
         max_traps: the number of traps in a row after which a source suspends it.
         writes: whether its programs assign to the shared block.
+        keeps_nulls: whether a null stays a null in its programs. Those stored before release 2.0 read it as zero.
     """
 
     parent: Number
@@ -133,6 +134,7 @@ class Derivation:
     is_temporary: bool = False
     max_traps: Number = MOST_TRAPS
     writes: bool = False
+    keeps_nulls: bool = False
 
 
 def derivation_to_json(derivation: Derivation) -> Object:
@@ -144,7 +146,7 @@ def derivation_to_json(derivation: Derivation) -> Object:
     if derivation.state:
         made |= block_to_json("state", derivation.state)
     plain = Derivation(0)
-    optional = "shared", "every", "services", "is_ordered", "when", "is_temporary", "max_traps", "writes"
+    optional = "shared", "every", "services", "is_ordered", "when", "is_temporary", "max_traps", "writes", "keeps_nulls"
     return made | {name: value for name in optional if (value := getattr(derivation, name)) != getattr(plain, name)}
 
 

@@ -382,7 +382,7 @@ class Control:
         if info is None or subscribers.read(folder, info.id, presence) is not None:
             return True
         is_whole = start is None or (info.since == info.id and info.gone <= start)
-        return is_whole and making(info.derivation) == making(wanted)
+        return is_whole and self._derivation(info).keeps_nulls and making(info.derivation) == making(wanted)
 
     def warn_of_other_code(self, folder: Folder, parent: ChannelInfo, own: ChannelInfo, subscriber: str) -> None:
         """Tell a subscriber with new code if it has already given other code to a channel's sources."""
@@ -451,6 +451,7 @@ def _check_lengths(block: ParameterBlock) -> ParameterBlock:
 def _own_name(parent: ChannelInfo, own: Format, how: Derivation, presence: str, *, is_shared: bool) -> str:
     """The name of a channel derived for subscribers: the same for all that can share it."""
     has_evolved = parent.format in parent.skipped or set(parent.earlier).difference(parent.skipped)
+    how = replace(how, keeps_nulls=False)  # a subscriber finds the code that an earlier release has stored
     text = json.dumps(derivation_to_json(how), sort_keys=True) + own.id.hex() + (parent.format if has_evolved else "")
     digest = hashlib.sha256(text.encode()).hexdigest()[:16]
     whose = "" if is_shared else f"-{hashlib.sha256(presence.encode()).hexdigest()[:8]}"
@@ -476,7 +477,8 @@ def current(derivation: Derivation, state: State) -> Derivation:
 
 
 def making(derivation: Derivation | None) -> object:
-    """The part of a derivation that does not depend on parameter values or limits."""
+    """The part of a derivation that does not depend on parameter values, limits, or the release that stored it."""
     if derivation is None:
         return None
-    return replace(derivation, parameters=replace(derivation.parameters, text=""), max_cost=0, max_traps=0)
+    parameters = replace(derivation.parameters, text="")
+    return replace(derivation, parameters=parameters, max_cost=0, max_traps=0, keeps_nulls=False)

@@ -251,6 +251,7 @@ class Deriver:
             how.max_cost if most is None else min(how.max_cost, most),
             how.is_ordered,
             is_tight=most is not None and most < how.max_cost,
+            reads_zero=not how.keeps_nulls,
         )
 
     def _make_room(self, state: State) -> None:

@@ -143,6 +143,7 @@ class Modulator:
             when=when,
             is_temporary=is_temporary,
             max_traps=_whole(self.max_traps, "max_traps", "a positive number of events"),
+            keeps_nulls=True,
         )
 
     def _every(self) -> int:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -16,12 +16,11 @@ from ecode.defaults import find_counted_bytes, stored_default
 from ecode.in_a_row import EACH, Inputs
 from ecode.interpreter.convert import NULL
 from ecode.types import Array, Pointer, Record, Ref, Struct, Type, item_type
-from morph.chains.checks import add_checks
 from morph.chains.steps import ChainStep
 from morph.refusals import find_refusal
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.derivation import block_to_inputs
-from pbio_spark.engine.columns import Encoded, RecordRoute, hops_before
+from pbio_spark.engine.columns import Encoded, RecordRoute, hops_before, prepare_program
 from pbio_spark.engine.reading.request import PARAMETERS
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.names import Names
@@ -46,13 +45,15 @@ class PlainProgram:
     def row(self) -> ecode.Row:
         """The filter and the transform, one after the other."""
         named = {"filter": self.route.filter, "transform": self.route.transform}
-        programs = {name: add_checks(program, may_drop=True) for name, program in named.items() if program is not None}
-        return ecode.Row(tuple(programs.values()), tuple(programs) if len(programs) > 1 else ())
+        prepare = partial(prepare_program, record=self.format.record, route=self.route, hops=self.hops)
+        programs = {name: prepare(program) for name, program in named.items() if program is not None}
+        return ecode.Row(tuple(programs.values()), tuple(programs) if len(programs) > 1 else (), fit=_fitted)
 
     @cached_property
     def hops(self) -> list[ChainStep]:
         """What they need of the transforms before them."""
-        return hops_before(self.row.programs, self.format.record, self.route, Names())
+        programs = list(filter(None, (self.route.filter, self.route.transform)))
+        return hops_before(programs, self.format.record, self.route, Names())
 
     def __reduce__(self) -> tuple[object, ...]:
         return PlainProgram, (self.format, self.route, self.stage)  # the row is not pickled
@@ -102,7 +103,7 @@ class PlainProgram:
                     _replace(values, path, {} if absence is None else {path[-1]: absence})
                 elif not _are_present(seen, absence):
                     _replace(values, path, {path[-1]: None})
-        inputs = {"input": _fitted(values, self.stage.input.record), **given}
+        inputs = {"input": values, **given}
         with explaining_refusals(self.row.programs):
             outcome = self.row.run(inputs, statics, self.stage.work)
         if not outcome.passed:

@@ -81,6 +81,7 @@ class Stage:
         is_ordered: whether each producer's events come in order, so that programs may keep state.
         is_tight: whether the source allows less than was checked when the channel was derived.
         lineage: the versions that events may have, if there are several; they then need to fill only some of `input`.
+        reads_zero: whether the programs read a null as zero.
     """
 
     input: Format
@@ -94,6 +95,7 @@ class Stage:
     is_ordered: bool
     is_tight: bool = False
     lineage: tuple[str, ...] = ()
+    reads_zero: bool = False
 
     @property
     def parameters_type(self) -> Record | None:
@@ -107,7 +109,14 @@ class Stage:
         """The stage as a request for records; `columns` are those of its output."""
         output = None if self.output is None else self.output.record
         context = ProgramContext(
-            output, self.parameters_type, self.state_type, self.is_ordered, self.functions, self.work
+            output,
+            self.parameters_type,
+            self.state_type,
+            self.is_ordered,
+            self.functions,
+            self.work,
+            self.reads_zero,
+            has_fixed_output=True,
         )
         return ReadRequest(
             Selection(columns),
@@ -215,7 +224,8 @@ def compiled(stage: Stage, form: Format, formats: FormatStore) -> StageStep:
         # Fields that a transform never writes are zero, as they are for the program itself.
         schema = record_to_arrow(stage.output.record)
         encoder = format_to_encoder(stage.output, schema, null_value=BLANK, wrap=True)
-    is_plain = any(function.native is None and not function.is_sampled for function in stage.functions)
+    calls_python = any(function.native is None and not function.is_sampled for function in stage.functions)
+    is_plain = calls_python and (stage.filter is not None or stage.transform is not None)
     described = load_versions(stage.lineage, formats).describe([form]) if stage.lineage and form != stage.input else ()
     planner = ReadPlanner.among(stage.request(schema), [form, stage.input, *described], formats)
     route = planner.resolve(form)

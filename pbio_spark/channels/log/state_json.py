@@ -77,6 +77,8 @@ def state_to_json(state: State) -> bytes:
 
 
 def _least_version(state: State) -> int:
+    if any(info.derivation is not None and info.derivation.keeps_nulls for info in state.channels.values()):
+        return 7
     if any(info.skipped for info in state.channels.values()):
         return 6
     if state.cut:

@@ -86,6 +86,7 @@ if TYPE_CHECKING:
     from pbio_spark.engine.columns.programs.excluded import NOTHING_EXCLUDED as NOTHING_EXCLUDED
     from pbio_spark.engine.columns.programs.excluded import BlockFilter as BlockFilter
     from pbio_spark.engine.columns.programs.inputs import hops_before as hops_before
+    from pbio_spark.engine.columns.programs.inputs import prepare_program as prepare_program
     from pbio_spark.engine.columns.programs.multi_filter import decode_apart as decode_apart
     from pbio_spark.engine.columns.programs.multi_filter import find_selector as find_selector
     from pbio_spark.engine.columns.programs.multi_filter import runs_apart as runs_apart

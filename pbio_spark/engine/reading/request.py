@@ -130,6 +130,7 @@ class ProgramContext:
         ordered: whether records come in order, so that programs may keep state.
         functions: services that they may call.
         work: units of work that all programs together may take for a record; None for E-code's own limit.
+        reads_zero, has_fixed_output: see `RecordRoute`.
     """
 
     output: Record | None = None
@@ -138,6 +139,8 @@ class ProgramContext:
     ordered: bool = False
     functions: tuple[ecode.Function, ...] = ()
     work: int | None = None
+    reads_zero: bool = False
+    has_fixed_output: bool = False
 
 
 @dataclass(frozen=True, slots=True)

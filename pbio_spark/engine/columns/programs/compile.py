@@ -19,12 +19,13 @@ from ecode.columns import BatchProgram
 from ecode.support.remedies import recall_hint
 from ecode.types import Record
 from morph.chains.assembly import assemble_chain
-from morph.chains.checks import add_checks, make_room
+from morph.chains.checks import make_room
 from morph.chains.narrowing import narrow
 from morph.chains.record_route import RecordRoute
 from morph.chains.steps import ChainStep, route_to_steps, with_presence
 from morph.effects import programs_to_effects, unwritten_paths
 from morph.refusals import declare_types
+from morph.units import Path
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns.decode.compiled import SharedPlans
 from pbio_spark.engine.columns.decode.converter import Converter
@@ -34,7 +35,7 @@ from pbio_spark.engine.columns.programs.converter import AnyConverter, FilterCon
 from pbio_spark.engine.columns.programs.direct import ColumnGroup, split_columns
 from pbio_spark.engine.columns.programs.excluded import NOTHING_EXCLUDED
 from pbio_spark.engine.columns.programs.filter_bounds import program_to_block_filter
-from pbio_spark.engine.columns.programs.inputs import hops_before, reporting_gaps
+from pbio_spark.engine.columns.programs.inputs import hops_before, prepare_program, reporting_gaps
 from pbio_spark.engine.columns.programs.output import ProgramOutput
 from pbio_spark.engine.columns.programs.pipeline import FILTER, TRANSFORM, Programs
 from pbio_spark.engine.columns.programs.stored_text import adapt_steps
@@ -67,11 +68,11 @@ def _compile_reader(
 ) -> FilterConverter | ProgramConverter:
     """Put the reader's filter before `inner`. Without `inner`, the reader's transform makes the columns."""
     if inner is not None:
-        programs = _reader_pipeline(form, route, {FILTER: route.filter}, spec)
+        programs, _ = _reader_pipeline(form, route, {FILTER: route.filter}, spec)
         return FilterConverter(inner, programs, route.text, route.target)
     assert route.transform is not None
-    programs = _reader_pipeline(form, route, {FILTER: route.filter, TRANSFORM: route.transform}, spec)
-    output = ProgramOutput(_output_type(route.transform), route.fill(spec))
+    programs, made = _reader_pipeline(form, route, {FILTER: route.filter, TRANSFORM: route.transform}, spec)
+    output = ProgramOutput(made, route.fill(spec))
     return _validated(ProgramConverter(programs, output, route.text, route.target))
 
 
@@ -112,23 +113,32 @@ def _validated(converter: ProgramConverter) -> ProgramConverter:
 
 def _reader_pipeline(
     form: Format, route: RecordRoute, programs: Mapping[str, ecode.Program | None], spec: ColumnSpec
-) -> Programs:
-    """Compile the reader's programs behind the transforms that they need."""
-    reader_steps = [ChainStep(name, program, {}) for name, program in programs.items() if program is not None]
-    transforms = hops_before([step.program for step in reader_steps], form.record, route, Names(spec.aliases))
-    checked = (replace(step, program=_with_checks(step.program, spec)) for step in reader_steps)
-    steps = [*transforms, *checked]
-    return _compile_pipeline(
-        form, steps, len(transforms), spec.presentation.codec, spec.aliases, has_output=TRANSFORM in programs
+) -> tuple[Programs, Record]:
+    """Compile the reader's programs behind the transforms that they need. Return also the type that the last writes."""
+    given = {name: program for name, program in programs.items() if program is not None}
+    transforms = hops_before(list(given.values()), form.record, route, Names(spec.aliases))
+    steps = [*transforms]
+    for name, program in given.items():
+        unwanted = _list_unselected(program, spec)
+        steps.append(ChainStep(name, prepare_program(program, form.record, route, transforms, unwanted), {}))
+    codec, has_output = spec.presentation.codec, TRANSFORM in programs
+    pipeline = _compile_pipeline(
+        form,
+        steps,
+        len(transforms),
+        codec,
+        spec.aliases,
+        has_output=has_output,
+        first_written=next(iter(given.values())),
     )
+    return pipeline, _output_type(steps[-1].program)
 
 
-def _with_checks(program: ecode.Program, spec: ColumnSpec) -> ecode.Program:
-    """Check the values of a reader's program, except those for columns that the query leaves out."""
+def _list_unselected(program: ecode.Program, spec: ColumnSpec) -> list[Path]:
+    """List the fields that a reader's program writes for columns that the query leaves out."""
     selected = {name.lower() for name in (*spec.schema.names, *spec.aliases.values())}
     fields = _output_type(program).fields
-    unwanted = [(field.name,) for field in fields if not (field.notes.hidden or field.name.lower() in selected)]
-    return add_checks(program, unwanted, may_drop=True)
+    return [(field.name,) for field in fields if not (field.notes.hidden or field.name.lower() in selected)]
 
 
 def _compile_pipeline(
@@ -139,8 +149,13 @@ def _compile_pipeline(
     aliases: Mapping[str, str],
     *,
     has_output: bool,
+    first_written: ecode.Program | None = None,
 ) -> Programs:
-    """Compile steps into one kernel. The first `transform_count` are transforms between versions."""
+    """Compile steps into one kernel. The first `transform_count` are transforms between versions.
+
+    Args:
+        first_written: the first of the reader's programs as it is written, whose comparisons may rule out blocks.
+    """
     steps = adapt_steps(steps, codec)
     names = Names(aliases)
     step_names = [step.name for step in steps]
@@ -158,8 +173,9 @@ def _compile_pipeline(
         absences=[step.absences for step in steps],
     )
     # Statistics describe stored fields, and a program with state must see every record.
-    can_skip_blocks = not transform_count and not program.initial
-    excluding = program_to_block_filter(steps[0].program, form, names) if can_skip_blocks else NOTHING_EXCLUDED
+    excluding = NOTHING_EXCLUDED
+    if first_written is not None and not transform_count and not program.initial:
+        excluding = program_to_block_filter(first_written, form, names)
     sources = tuple(declare_types(step.program.source, _output_type(step.program)) for step in steps)
     return Programs(form, program, tuple(step_names), sources, dict(binding.texts), excluding=excluding).with_block({})
 

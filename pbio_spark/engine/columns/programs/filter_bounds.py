@@ -1,7 +1,7 @@
 """Derives from an E-code filter the conditions that the stored fields of a passing record meet.
 
 `return input.price > 5;` gives the condition `price > 5`. Fields are found as `binding` finds them, with aliases and
-defaults. If a format has no `price`, the filter reads 0, so no record of that format can pass.
+defaults. If a format has no `price`, the filter finds none above 5, so no record of that format can pass.
 """
 
 from __future__ import annotations

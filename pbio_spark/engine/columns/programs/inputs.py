@@ -12,6 +12,9 @@ import ecode
 from ecode.typed import CopyRecord, FieldOf, Parameter, walk
 from ecode.types import Record
 from morph.chains.assembly import assemble_chain
+from morph.chains.checks import add_checks
+from morph.chains.null_flags.keeping import keep_nulls
+from morph.chains.nulls import InputNulls
 from morph.chains.record_route import ColumnGapError, RecordRoute
 from morph.chains.renumbering import renumber
 from morph.chains.steps import ChainStep, route_to_steps
@@ -42,6 +45,32 @@ def hops_before(programs: Sequence[ecode.Program], record: Record, route: Record
         route = assemble_chain(route, list(_parts_read_by(programs, route.plan.reached, fields, names)))
     route = renumber(route, record, fields)
     return route_to_steps(record, route, fields, fills_columns=False)
+
+
+def prepare_program(
+    program: ecode.Program,
+    record: Record,
+    route: RecordRoute,
+    hops: Sequence[ChainStep],
+    unwanted: Collection[Path] = (),
+) -> ecode.Program:
+    """Return a reader's program as it runs after some steps: it checks its values, and keeps nulls.
+
+    Args:
+        unwanted: see `add_checks`.
+    """
+    checked = add_checks(program, unwanted, may_drop=True)
+    if route.reads_zero:
+        return checked
+    nulls = (
+        InputNulls(parameter_type(hops[-1].program, ecode.Mode.OUT), hops[-1].absences) if hops else InputNulls(record)
+    )
+    return keep_nulls(
+        checked,
+        nulls.may_be_null,
+        written=program,
+        has_fixed_output=route.has_fixed_output and program is route.transform,
+    )
 
 
 def _parts_read_by(

@@ -7,10 +7,12 @@ from ecode import TrapKind
 from ecode.library.text import BAD_TEXT
 from ecode.support.remedies import Remedies, Remedy
 from morph.refusals import ASSIGNED_MISFIT, DECIMAL_MISFIT, NOT_NULLABLE, RETURN_MISFIT, WRAPS, find_refusal
+from morph.refusals import NULL_IN
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 
 _READ_AS_SENT = Remedy("name the record's own version with {readerFormat}, or leave the column out")
+TEST_FOR_NULL = "let the program test the field first, as in `if (present(input.x))`"
 _LEAVE_OUT = Remedy("with {mode=DROPMALFORMED} such a record is left out")
 
 
@@ -26,6 +28,9 @@ def trap_to_error(trap: ecode.Trap, name: str, source: str, format_: Format, *, 
         )
     # A generated transform refuses a value by dividing by zero, and a remark in its source has the reason.
     remark = find_refusal(source, trap.line, trap.column) if trap.kind is TrapKind.DIVISION_BY_ZERO else ""
+    if remark.startswith(NULL_IN):
+        hints = Remedies(*[_READ_AS_SENT] * is_step, TEST_FOR_NULL, _LEAVE_OUT)
+        return PbioError("PBIO_TRAP", f"the {name} ended: {remark}", format=format_name, hint=hints)
     if reason := remark or trap.reason:
         hint: str = Remedy("name a type that has the value with {readerFormat}, or a wider column")
         if remark:

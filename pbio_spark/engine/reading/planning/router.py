@@ -147,6 +147,8 @@ class Router:
             filter=programs.filter,
             transform=programs.transform,
             seen=programs.seen,
+            reads_zero=request.context.reads_zero,
+            has_fixed_output=request.context.has_fixed_output,
             defaults=programs.defaults,
             counts=record_to_counts(wanted) if wanted and shows_wanted_type else {},
         )

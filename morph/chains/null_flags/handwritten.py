@@ -1,0 +1,117 @@
+"""Tells the hand-written statements of a step from those that `changes` generate.
+
+A format stores only the program. A statement that `changes` could have generated, to the letter, means what they mean:
+it is null if any operand is.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from functools import lru_cache
+
+from ecode import Mode, Program
+from ecode.analysis.bounds import flat_statements
+from ecode.analysis.slices import written_paths
+from ecode.passes.written_fields import field_path
+from ecode.typed import (
+    Block,
+    Break,
+    Continue,
+    Declare,
+    Goto,
+    If,
+    Local,
+    Logical,
+    Loop,
+    Not,
+    Read,
+    Return,
+    Statement,
+    Typed,
+    walk,
+)
+from ecode.typed.walking import innermost_field, is_of_output
+from ecode.types import STRING, Pointer
+from morph.analysis.marks import find_tested
+from morph.analysis.slots import FOR_NULLABLE_TWINS, list_prefixes, record_to_slots
+from morph.chains.null_flags.places import is_of_record, place_to_slot
+from morph.effects import parameter_type, program_to_dependences
+from morph.refusals import find_refusal_at
+from morph.units import Path, overlaps
+
+_GENERATED_VARIABLE = re.compile(r"(?:[iv]\d+|length)_*")
+
+
+@lru_cache(maxsize=1 << 10)
+def find_handwritten(program: Program) -> tuple[frozenset[int], frozenset[Path]]:
+    """Return the places of the outermost hand-written statements in the text, and the fields that these write.
+
+    A generated statement counts too if it writes a field that they use.
+    """
+    if program.source.startswith(FOR_NULLABLE_TWINS):
+        return frozenset(), frozenset()
+    tree = program.checked
+    own = list(_list_handwritten(program, tree.body))
+    if not own:
+        return frozenset(), frozenset()
+
+    def list_written(statement: Statement) -> Iterator[Path]:
+        return (path for node in walk(statement) for path in written_paths(node, tree.structs))
+
+    reads = (node.place for statement in own for node in walk(statement) if isinstance(node, Read))
+    used = {*(field_path(place) for place in reads if is_of_output(place)), *(p for s in own for p in list_written(s))}
+    own += [other for other in flat_statements(tree.body) if any(overlaps(path, used) for path in list_written(other))]
+    return frozenset(statement.at for statement in own), frozenset(path for one in own for path in list_written(one))
+
+
+def _list_handwritten(program: Program, statement: Statement) -> Iterator[Statement]:
+    if not isinstance(statement, Block):
+        if any(_is_handwritten(program, node) for node in walk(statement)) or _ignores_null(program, statement):
+            yield statement
+    elif program.source.startswith("{\n    ", statement.at):
+        for part in statement.statements:
+            yield from _list_handwritten(program, part)
+    else:
+        yield from flat_statements(statement)
+
+
+def _is_handwritten(program: Program, node: Typed) -> bool:
+    match node:
+        case Local():
+            return not _GENERATED_VARIABLE.fullmatch(node.variable.name)
+        case Declare():
+            return bool(node.values)
+        case Read():
+            return is_of_output(node.place) and not find_refusal_at(program.source, node.at)
+        case If(condition=condition):
+            is_generated = isinstance(condition, Not) or find_refusal_at(program.source, node.at)
+            return not is_generated and _reads_value(program, condition)
+        case Loop(condition=condition):
+            return condition is None or _reads_value(program, condition)
+    return isinstance(node, Return | Goto | Break | Continue)
+
+
+def _reads_value(program: Program, condition: Typed) -> bool:
+    """Whether a condition asks more of the input than whether it is null, and how long its arrays are."""
+    structs = program.checked.structs
+    if isinstance(condition, Logical) and condition.op == "&&":
+        return _reads_value(program, condition.left) or _reads_value(program, condition.right)
+    if find_tested(condition, structs):
+        return False
+    places = (node.place for node in walk(condition) if isinstance(node, Read) and not isinstance(node.type, Pointer))
+    fields = (innermost_field(place) for place in places if is_of_record(place))
+    return any(field is None or field.name not in structs[field.struct].controls for field in fields)
+
+
+def _ignores_null(program: Program, statement: Statement) -> bool:
+    """Whether it reads a number that its input type lets be null, and never tests that. Generated code would."""
+    slots = record_to_slots(parameter_type(program, Mode.IN))
+    nodes = list(walk(statement))
+    reads = (node for node in nodes if isinstance(node, Read) and node.type != STRING)
+    places = (node.place for node in reads if not isinstance(node.type, Pointer) and is_of_record(node.place))
+    nullable = {slot for place in places for slot in list_prefixes(place_to_slot(place)) if slots.get(slot)}
+    if not nullable:
+        return False
+    operands = program_to_dependences(program).statements
+    return not nullable <= {slot for node in nodes if node.at in operands for slot in operands[node.at].tested}

@@ -32,7 +32,8 @@ DECIMAL_MISFIT = "is NaN, or too large for its decimal"
 """The reasons of the checks that readers add to a program (`chains.checks`). All but the last go on with a line."""
 
 NULL_IN = "a null in "
-"""How the reason begins if a null reaches a part of hand-written code that needs a value (`null_flags`)."""
+"""How the reason begins if a null reaches a part of hand-written code that needs a value (`chains.null_flags`)."""
+TEST_FOR_NULL = "let the program test that field first, as in `if (present(input.x) && input.x > 0)`"
 
 _MARK = ";  // bad record: "
 _STORED_TYPE = re.compile(

@@ -59,7 +59,7 @@ def nulls(request):
         ("int", "int t = new.a / new.b; if (t > 1) old.x = 1;", None),
         ("int", "old.x = present(new.b) ? new.b : -1;", -1),
         ("*int", {"x": "present(b) ? b : -1"}, -1),
-        ("*int", "old.x = new.a + *new.b;", 6),
+        ("*int", "old.x = new.a + *new.b;", None),
         ("string", "old.x = new.b ? 1 : 2;", 2),
         (with_default(2), {"x": "a / b"}, 3),
         (with_default(2), {"x": "b * 5"}, 10),
@@ -143,7 +143,7 @@ def test_a_null_element_is_never_a_zero(tmp_path, nulls):
     write_twin(tmp_path, typed(sum="int", w="int[]"), {"v": pa.list_(INT)}, text, rows, nulls)
     assert [row["sum"] for row in as_oldest(tmp_path, columns=["sum"])] == [9, None, None, 2]
     assert [row["w"] for row in as_oldest(tmp_path, mode="DROPMALFORMED")] == [[1, 4], None, [9]]
-    with pytest.raises(pbio.PbioError, match="w gets a null in an array"):
+    with pytest.raises(pbio.PbioError, match="PBIO_UNEXPECTED_NULL"):
         as_oldest(tmp_path)
 
 

@@ -179,12 +179,11 @@ def test_a_schema_keeps_a_column_that_is_named_like_the_marks_of_a_list(tmp_path
 
 
 @pytest.mark.more
-def test_present_is_refused_where_a_pointer_would_repeat_the_effect_of_its_index(tmp_path):
+def test_present_evaluates_its_index_once_beside_a_pointer(tmp_path):
     pbio.write(pa.table({"id": [1], "l": [[{"v": 1}, {"v": None}]]}), tmp_path / "1.ffs")
     program = "{ int i = 0; long *p = &input.id; return *p && present(input.l[INDEX].v); }"
     assert len(read(tmp_path, filter=program.replace("INDEX", "i"))) == 1
-    with pytest.raises(pbio.PbioError, match="cannot compile 'present'"):
-        read(tmp_path, filter=program.replace("INDEX", "i++"))
+    assert len(read(tmp_path, filter=program.replace("INDEX", "i++"))) == 1
 
 
 @pytest.mark.more

@@ -167,10 +167,10 @@ def test_a_null_stays_null_through_transforms(space: ChannelSpace, test: str) ->
     space = ChannelSpace.open(space.root, source=source)
     points = space.create_channel("points", old)
     space.formats.put(middle)
-    code = f"{{ output.x = present(input.y); output.y = input.y; return {test}; }}"
+    code = f"{{ output.x = present(input.y); output.y = present(input.y) ? input.y : -1; return {test}; }}"
     seen = space.derive_channel("seen", "points", transform=code, type=POINT, services=["int python()"] * (test != "1"))
     points.submit([{"x": 1, "k": 274.0}, {"x": 2, "k": None}], format=new)
-    assert values(seen) == [{"x": 1, "y": 3.0}, {"x": 0, "y": 0.0}]
+    assert values(seen) == [{"x": 1, "y": 3.0}, {"x": 0, "y": -1.0}]
 
 
 @pytest.mark.more

@@ -119,7 +119,7 @@ def test_only_a_writable_block_takes_writes_and_needs_this_release(space, counts
     for n in (0, 1):
         counts.submit(rows(n))
     commits = sorted(Path(space.root, "_log").glob("*.json"))
-    assert [json.loads(path.read_text())["version"] for path in commits] == [6, 3, 3, 6, 3, 3, 6]
+    assert [json.loads(path.read_text())["version"] for path in commits] == [6, 3, 3, 6, 10, 3, 6]
     assert pbio("space", "verify", space.root).code == 0
 
 

@@ -18,6 +18,9 @@ from ecode.support.escaping import valid_text
 from ecode.support.remedies import recall_hint
 from ecode.syntax.mentions import fields_named
 from ecode.types import STRING, Basic, Field, Kind, record
+from morph.chains.checks import add_checks
+from morph.chains.null_flags.keeping import keep_nulls
+from morph.refusals import NULL_IN, TEST_FOR_NULL, find_refusal
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.meta.metadata import Array
 from pbio_spark.connectors.bp5.meta.scalars import Scalars, lowest
@@ -83,7 +86,10 @@ class Where:
         children = {field: columns[given] for field, given in self.fields}
         result = self.program.run({"input": Column(count, children=children)}, count)
         if result.traps:
-            raise PbioError("PBIO_TRAP", f"where: {result.traps[0][1]}", hint="check values before you use them")
+            _, trap = result.traps[0]
+            reason = find_refusal(self.program.program_texts[0], trap.line, trap.column)
+            hint = TEST_FOR_NULL if reason.startswith(NULL_IN) else "check values before you use them"
+            raise PbioError("PBIO_TRAP", f"where: {reason or trap}", hint=hint)
         return result.passed[:count].astype(np.bool_)
 
 
@@ -98,7 +104,10 @@ def compile_where(source: str, given: Iterable[Given], step_column: str = "step"
     reject_empty_filter("where", source)
     try:
         program, fields = _program(source, fields, missing)
-        compiled = program.kernel()
+        checked = keep_nulls(
+            add_checks(program, may_drop=True), lambda slot: not fields[slot[0]].is_step, written=program
+        )
+        compiled = checked.kernel()
     except ecode.EcodeError as error:
         raise PbioError(
             "PBIO_BAD_PROGRAM", f"where does not compile: {error.summary}", hint=recall_hint(error)

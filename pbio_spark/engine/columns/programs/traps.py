@@ -6,13 +6,20 @@ import ecode
 from ecode import TrapKind
 from ecode.library.text import BAD_TEXT
 from ecode.support.remedies import Remedies, Remedy
-from morph.refusals import ASSIGNED_MISFIT, DECIMAL_MISFIT, NOT_NULLABLE, RETURN_MISFIT, WRAPS, find_refusal
-from morph.refusals import NULL_IN
+from morph.refusals import (
+    ASSIGNED_MISFIT,
+    DECIMAL_MISFIT,
+    NOT_NULLABLE,
+    NULL_IN,
+    RETURN_MISFIT,
+    TEST_FOR_NULL,
+    WRAPS,
+    find_refusal,
+)
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 
 _READ_AS_SENT = Remedy("name the record's own version with {readerFormat}, or leave the column out")
-TEST_FOR_NULL = "let the program test the field first, as in `if (present(input.x))`"
 _LEAVE_OUT = Remedy("with {mode=DROPMALFORMED} such a record is left out")
 
 

@@ -74,10 +74,18 @@ _DEFINITIONS = (
     "@alias survey_link = link = li",
     "@alias square_survey_mile = section",
     "@alias number_meter = Nm",
+    "@alias ampere = amps",
+    "mcd = millicandela",
+    "@alias nautical_mile = nmile",
+    "printers_point = 3.514598e-4 * meter",
+    "printers_pica = 12 * printers_point",
+    *(f"{symbol} = [{symbol}]" for symbol in ("ppt", "ph", "nt", "ua")),
 )
-"""What Pint lacks, and what it has defined otherwise since 0.26.2.
+"""What Pint lacks, what it reads otherwise than UDUNITS, and what it has defined otherwise since 0.26.2.
 
 A unit must keep its size. Its factor is part of a stored step, and so of the ID of the format that carries the step.
+`morph.stored_steps.misread_units` has the three that were corrected. The symbols with a dimension of
+their own convert to no other unit: people mean several things by them, and Pint none of these (`ppt` is a picopint).
 """
 
 _SPELLINGS_OF_A_REGISTRY = 10_000

@@ -207,7 +207,8 @@ def _add_braces(text: str) -> str:
 
 @lru_cache(maxsize=1 << 9)
 def _mend_program(program: ecode.Program, upgrade: Upgrade, *, is_own: bool) -> ecode.Program:
-    from morph.stored_steps.inner_units import convert_inner_units
+    from morph.stored_steps.inner_units import convert_again, convert_inner_units
+    from morph.stored_steps.misread_units import list_misread, mend_elements
     from morph.stored_steps.padding import pad_with_nulls
     from morph.stored_steps.shared_counts import mend_written
 
@@ -215,6 +216,11 @@ def _mend_program(program: ecode.Program, upgrade: Upgrade, *, is_own: bool) -> 
     new, old = parameter_type(program, ecode.Mode.IN), parameter_type(program, ecode.Mode.OUT)
     with suppress(MorphError):  # the analysis of its effects reports it
         if (text := mend_written(program, given_up)) != program.source:
+            program = compile_transform(text, new, old, is_own=is_own)
+    if (text := mend_elements(program.source, new, old)) != program.source:
+        program = compile_transform(text, new, old, is_own=is_own)
+    with suppress(MorphError, NotExpressibleError):  # it is written by hand
+        if (text := convert_again(program, dict(list_misread(program)))) != program.source:
             program = compile_transform(text, new, old, is_own=is_own)
     with suppress(MorphError, NotExpressibleError):  # `evolve` has doubted it
         if (text := convert_inner_units(program)) != program.source:

@@ -50,7 +50,11 @@ def find_unconverted(program: Program) -> dict[Path, Path]:
 
 def convert_inner_units(program: Program) -> str:
     """Return the text of a generated step that converts these units. Raises NotExpressibleError, MORPH_TOO_COMPLEX."""
-    unconverted = find_unconverted(program)
+    return convert_again(program, find_unconverted(program))
+
+
+def convert_again(program: Program, unconverted: Mapping[Path, Path]) -> str:
+    """Return the text of a generated step with new conversions of some fields from their sources. Raises the same."""
     if not unconverted:
         return program.source
     if "{\n    " not in program.source or "\n}" not in program.source:

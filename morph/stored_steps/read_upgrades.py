@@ -44,6 +44,7 @@ from morph.shortform.recovered_fills import find_converted
 from morph.shortform.storage_changes import count_readers, holds_all, list_storage_changes
 from morph.shortform.upgrades import invert_line, is_exact_copy
 from morph.stored_steps.inner_units import list_inner_changes
+from morph.stored_steps.misread_units import list_misread, mend_elements
 from morph.twins import with_null_values
 from morph.units import Path, record_to_leaves, with_inner_units
 
@@ -64,6 +65,8 @@ def mend_upgrade(program: Program, stored: Program, upgrade: Changes, new: Recor
     """
     entries = {name: text for name, text in upgrade.items() if name != text or not _is_hidden_enumeration(stored, name)}
 
+    types = _find_types(stored)[::-1]
+    entries = {name: text and mend_elements(text, *types) for name, text in entries.items()}
     decimals = list(_list_nearest_decimals(program, stored))
     for path, text, implied in (*decimals, *_list_unit_copies(program, stored), *_list_computed(program, entries)):
         if entries.get(".".join(path)) == implied if implied else _is_free(path, entries):
@@ -93,7 +96,7 @@ def _find_types(program: Program) -> tuple[Record, Record]:
 
 def _list_unit_copies(program: Program, stored: Program) -> Iterator[_Entry]:
     new, old = _find_types(program)
-    for path, origin in list_inner_changes(program):
+    for path, origin in (*list_inner_changes(program), *list_misread(stored)):
         if not find_converted(program, path, new, old):
             continue
         if is_exact_copy(find_field(old, path), find_field(new, origin)):

@@ -34,6 +34,7 @@ from morph.shortform.inverse import draft_upgrade, find_field
 from morph.shortform.numbers import is_date_and_moment
 from morph.shortform.writer import hidden_structs
 from morph.spellings import PREFIXED_TEMPERATURE
+from morph.stored_steps.misread_units import with_stored_units
 from morph.suspects.find import check_places, check_step
 from morph.units import Path
 from morph.versions import IMPLIED
@@ -126,8 +127,9 @@ def evolve(
         reason = "the text of a transform contains a NUL, which would end it in a body"
         raise PbioError("PBIO_BAD_OPT_INFO", reason, hint="leave the character out")
     doubt = partial(_report_scale, strict=strict)
+    types = with_stored_units(old.record), with_stored_units(new.record)
     transform = FormatTransform(
-        old.id, *complete_transform(old.record, new.record, changes, ecode, upgrade, partial(log.warning, "%s"), doubt)
+        old.id, *complete_transform(*types, changes, ecode, upgrade, partial(log.warning, "%s"), doubt)
     )
     if carried:
         if not upgrade or transform.ecode != carried.ecode:

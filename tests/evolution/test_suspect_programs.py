@@ -193,12 +193,15 @@ def test_a_subscriber_and_derived_channels_are_doubted(tmp_path):
     old, new = {"sale": {"x": "float64"}}, {"sale": {"price": MONEY}}
     space = pbio.ChannelSpace.create(tmp_path / "space")
     before = space.create_channel("sales", old)
+    earlier = space.derive_channel("earlier", before, filter="{ return input.x > 100; }")
     after = space.evolve_channel("sales", pbio.evolve(old, new, "old.x = new.price;", strict=False))
     after.submit({"price": Decimal("1.25")})
     with pytest.raises(pbio.PbioError, match="in the stored step"):
         before.subscribe(print, start="earliest").run()
     with pytest.raises(pbio.PbioError, match="in the stored step"):
         space.derive_channel("large", before, filter="{ return input.x > 100; }")
-        after.submit({"price": Decimal("1.25")})
+    space.derive_channel("all", before, filter="{ return 1; }")
+    with pytest.raises(pbio.PbioError, match="PBIO_EVENTS_GONE"):
+        earlier.subscribe(print, start="earliest").run()
     with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
-        space.derive_channel("plain", after, transform="{ output.x = input.price; }", output=old)
+        space.derive_channel("plain", after, transform="{ output.x = input.price; return 1; }", type=old)

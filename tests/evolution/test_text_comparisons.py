@@ -30,7 +30,9 @@ def test_both_engines_compare_an_array_of_characters_as_text(tmp_path):
     write(tmp_path / "1.ffs", form, *ROWS)
     assert list(pbio.read_arrow(tmp_path, readerFormat=old).to_pydict().values()) == list(TESTS.values())
     program = compile_transform(text, form.record, form.history[0].record)
-    results = [program.run({"new": row}).outputs["old"].values() for row in ROWS]
+    sizes = {"name": 3, "other": 5, "open": 0}
+    rows = (row | {name: list(row[name].encode().ljust(size, b"\0")) for name, size in sizes.items()} for row in ROWS)
+    results = [program.run({"new": row}).outputs["old"].values() for row in rows]
     assert list(map(list, zip(*results, strict=True))) == list(TESTS.values())
 
 

@@ -112,3 +112,33 @@ def test_a_unit_keeps_its_size_whatever_pint_redefines(tmp_path, old, new, facto
         writer.write({"x": 1.0})
     rows = pbio.read_arrow(tmp_path, readerFormat=pbio.evolve(first, second, changes={}), strict="all")
     assert rows["x"].to_pylist() == [pytest.approx(factor, rel=1e-12)]
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "changes", "values", "shipped"),
+    [
+        (("float64", "nmile"), ("float64", "m"), {}, (1.0, 1852.0), "0200003e13e0774178afa89f"),
+        (("int32", "nmile"), ("int64", "m"), {}, (2, 3704), "0200006b3c85505297beb2ce"),
+        (("float64", "nmile"), ("float64", "nmi"), {}, (3.0, 3.0), "02000040790ba1115fdf61ff"),
+        (("float64[2]", "nmile"), ("float64", "m"), {"d": "{d, 0}"}, ([1, 0], 1852), "02000057982e4d74c47ff157"),
+        (("float64", "printers_pica"), ("float64", "pica"), {}, (1.0, 0.996264), "02000045eac6eabb299187c6"),
+    ],
+)
+def test_readers_mend_the_factor_of_a_misread_unit_and_its_id_stays(tmp_path, old, new, changes, values, shipped):
+    first, second = ({"leg": {"id": "int32", "d": {"type": type_, "units": unit}}} for type_, unit in (old, new))
+    versions = first, pbio.evolve(first, second, changes=changes)
+    assert versions[1].id.hex() == shipped
+    for number, (version, value) in enumerate(zip(versions, values, strict=True)):
+        with pbio.open_writer(tmp_path / f"{number}.ffs", version) as writer:
+            writer.write({"id": number, "d": value})
+    for version, value in zip(versions, values, strict=True):
+        assert pbio.read_arrow(tmp_path, readerFormat=version)["d"].to_pylist() == [pytest.approx(value)] * 2
+
+
+@pytest.mark.parametrize(
+    ("symbol", "misread"), [("ppt", "mL"), ("ph", "s"), ("nt", "kg"), ("ua", "s"), ("amps", "m/s")]
+)
+def test_a_symbol_of_udunits_is_not_split_into_a_prefix_and_another_unit(symbol, misread):
+    assert factors.units_to_scale(f"0.1 {symbol}", symbol).factor * 10 == 1
+    with pytest.raises(NotExpressibleError):
+        factors.units_to_scale(symbol, misread)

@@ -22,6 +22,7 @@ from pbio_spark.channels.derive.check import Checked, check_derivation, is_write
 from pbio_spark.channels.derive.deriver import Deriver
 from pbio_spark.channels.derive.meanings import check_kept_code, check_new_code, check_state, list_misread
 from pbio_spark.channels.derive.modulator import Modulator, changed_block, values_to_block
+from pbio_spark.channels.derive.step_doubts import list_step_doubts
 from pbio_spark.channels.derive.writes import has_lengths
 from pbio_spark.channels.log.derived import SharedBlock
 from pbio_spark.channels.log.files import Folder
@@ -125,8 +126,12 @@ class Control:
         with naming_seen_version(parent, self.formats):
             return parent, *self.derivation(parent, modulator, is_temporary=is_temporary, when=when)
 
-    def check_given_code(self, modulator: Modulator, checked: Checked) -> None:
-        """Report what is suspect in the programs that a call gives."""
+    def check_given_code(self, modulator: Modulator, checked: Checked, parent: ChannelInfo) -> None:
+        """Report what is suspect in the programs that a call gives, and in the steps by which events reach them."""
+        code, seen = f"{modulator.filter or ''} {modulator.transform or ''}", channel_format(parent, self.formats)
+        for form in load_versions(parent.lineage, self.formats).formats if parent.later else ():
+            for doubt in list_step_doubts(code, seen, form, parent.lineage, self.formats):
+                report_doubt(doubt, self.strict, log=log)
         for what, program in checked.programs.items():
             suspects = (*check_text(what, getattr(modulator, what) or ""), *check_values(what, program))
             for doubt in suspects_to_doubts(suspects):
@@ -164,7 +169,7 @@ class Control:
             parent = state.channels[known.parent].as_of(info.input if keeps_input else None)
         parent, own, made = self.bind(parent, modulator, is_temporary=known.is_temporary, when=known.when)
         self._check_replacement(info, parent, made)
-        self.check_given_code(modulator, made)
+        self.check_given_code(modulator, made, parent)
         self.formats.put(own)
 
         def change(state: State) -> Replace:
@@ -322,7 +327,7 @@ class Control:
         meant = named if attached else parent.format
         if meant is not None and (known := self.history.channel_named(name)) is not None:
             self.check_kept_code(presence, known, meant)
-        self.check_given_code(modulator, checked)
+        self.check_given_code(modulator, checked, parent)
 
         def create(state: State) -> Create | None:
             if derivation.parent not in state.channels:

@@ -18,6 +18,7 @@ import ecode
 from ecode.columns import loop_kernels
 from ecode.native import Kernel, adopt
 from ecode.support.remedies import recall_hint
+from pbio_spark.base.doubts import Strict, report_doubt, resolve_strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.forks import fork_safe
 from pbio_spark.channels.commits.derivation import NO_BLOCK, Derivation
@@ -39,6 +40,7 @@ from pbio_spark.channels.derive.step import (
     compiled,
     select,
 )
+from pbio_spark.channels.derive.step_doubts import list_step_doubts
 from pbio_spark.channels.derive.writes import as_run
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.types import channel_format
@@ -60,9 +62,10 @@ class Deriver:
         source: the source that derives.
     """
 
-    def __init__(self, formats: FormatStore, source: Source | None = None) -> None:
+    def __init__(self, formats: FormatStore, source: Source | None = None, strict: Strict | None = None) -> None:
         self.source = source or Source()
         self._formats = formats
+        self._strict = strict
         self._steps: LRUCache[tuple[Stage, Format], StageStep] = LRUCache(_LEAST_KEPT)
         self._loops: tuple[Kernel, ...] = ()
 
@@ -213,10 +216,19 @@ class Deriver:
         with _CACHING:
             step = self._steps.get((stage, form))
         if step is None:
+            self._check_steps(stage, form)
             step = compiled(stage, form, self._formats)
             with _CACHING:
                 self._steps[stage, form] = step
         return step
+
+    def _check_steps(self, stage: Stage, form: Format) -> None:
+        """Events that would reach the code through a doubtful step are rejected, so its readers learn of a gap."""
+        code = f"{stage.filter or ''} {stage.transform or ''}"
+        for doubt in list_step_doubts(code, stage.input, form, stage.lineage, self._formats):
+            if resolve_strict(self._strict):
+                raise PbioError("PBIO_REJECTED", doubt.reason, hint=doubt.hint)
+            report_doubt(doubt, strict=False)
 
     def count_lost(self, stage: Stage, events: Iterable[Prepared], tally: Tally) -> int:
         """How many of the traps are not the code's own."""

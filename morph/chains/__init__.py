@@ -7,8 +7,8 @@ A plan says which steps each column needs. For the columns that cannot be decode
 2. Put the routes of the columns into one chain (`assembly`).
 3. If a program of the reader follows, give enumerations and decimals the numbers that it expects (`renumbering`).
 4. Cut each program down to the statements that the columns need (`steps`), and trace which nulls of its input make
-   which results null (`nulls`). A program that would lose the nulls of elements is rewritten (`nullable_variants`).
-   A value that a program cannot carry ends the record (`checks`).
+   which results null (`nulls`; in hand-written code, `null_flags`). A program that would lose the nulls of
+   elements is rewritten (`nullable_variants`). A value that a program cannot carry ends the record (`checks`).
 
 Before that, `unknown_names` and `unfit_decimals` put the reader's defaults into the programs. A column that is
 decoded directly has the same checks as two bounds (`stored_range`).

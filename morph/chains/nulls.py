@@ -9,6 +9,7 @@ element of an array. Unless the program handles it, there are these cases:
     old.u[i] = new.v[i]               the null is *lost*; that is an error if `u` becomes a column
     old.u[i] = new.v[i] * new.v[i]    the null is *refused*: the record is bad
 
+Hand-written statements get flags instead (`null_flags`).
 A *slot* is a path that tells an array from its elements, which it marks with `EACH`.
 """
 

@@ -1,5 +1,7 @@
 """A null stays a null in a filter, a transform and a hand-written step, or makes a bad record."""
 
+from dataclasses import replace
+
 import pyarrow as pa
 import pytest
 
@@ -166,3 +168,33 @@ def test_a_null_that_a_channel_cannot_keep_is_a_loss(tmp_path, services, code, e
         list(subscription.events())
     with child.subscribe(start="earliest", fail_on_loss=False) as subscription:
         assert [event.values["id"] for event in subscription.events()] == expected
+
+
+def test_code_that_an_earlier_release_stored_reads_zero_until_it_is_replaced(tmp_path, monkeypatch):
+    code = "{ return input.n < 1; }"
+    parent = ChannelSpace.create(tmp_path).create_channel("parent", COLUMNS)
+    with monkeypatch.context() as earlier:  # which stored no such key, and so commits of version 3
+        to_derivation = pbio.Modulator.to_derivation
+        earlier.setattr(
+            pbio.Modulator, "to_derivation", lambda *a, **k: replace(to_derivation(*a, **k), keeps_nulls=False)
+        )
+        parent.space.derive_channel("low", parent, filter=code)
+        parent.subscribe(name="named", modulator=pbio.Modulator(filter=code)).close()
+    assert not any("keeps_nulls" in path.read_text() for path in tmp_path.glob("_log/*.json"))
+
+    def list_ids(subscription):
+        return [event.values["id"] for event in subscription.events()]
+
+    space = ChannelSpace.open(tmp_path)
+    parent = space.channel("parent")
+    low = space.derive_channel("low", parent, filter=code, exist_ok=True)
+    with (
+        parent.subscribe(name="named", modulator=pbio.Modulator(filter=code)) as named,
+        parent.subscribe(modulator=pbio.Modulator(filter=code)) as new,
+    ):
+        parent.submit(ROWS)
+        assert (list_ids(named), list_ids(new)) == ([2, 3], [3])
+    space.replace_channel("low", filter=code)
+    parent.submit(ROWS)
+    with low.subscribe(start="earliest") as subscription:
+        assert list_ids(subscription) == [2, 3, 3]

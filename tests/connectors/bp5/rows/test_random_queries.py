@@ -168,7 +168,7 @@ def shown(value: Any, unit: float | None, *, nulls: bool = False) -> Any:
 
 
 def condition(chance: Chance, names: dict[str, str]) -> tuple[str, Test]:
-    """Comparisons of fields, `&&`, `||` and `present`. What is absent fails a comparison, or is zero if it is tested."""
+    """Comparisons of fields, `&&`, `||` and `present`. A null fails a comparison, or is zero if it is tested."""
     text, passes = draw_condition(chance, names)
     zeros = {("zero", name): 0 for name in names if f'present(input["{name}"])' in text}
     return text, lambda row: passes(row | zeros)

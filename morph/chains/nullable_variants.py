@@ -13,6 +13,7 @@ from functools import lru_cache
 
 import ecode
 from ecode import Mode, Program
+from ecode.types import INT32
 from morph.analysis.slots import FOR_NULLABLE_TWINS
 from morph.effects import parameter_type
 from morph.shortform.expressions import NotExpressibleError
@@ -58,5 +59,6 @@ def _keep_null_arrays(program: Program, names: frozenset[str]) -> Program:
     if all(gap is NO_SOURCE for gap in draft.gaps.values()):
         params = [replace(param, type=target) if param.mode is Mode.OUT else param for param in program.params]
         with suppress(ecode.EcodeError):  # it assigns a whole structure that has such an array
-            return ecode.compile(draft.render_before(program), params, program.checked.returns, limits=program.limits)
+            returns = INT32 if program.checked.returns else None
+            return ecode.compile(draft.render_before(program), params, returns, limits=program.limits)
     return program

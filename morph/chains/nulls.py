@@ -109,7 +109,8 @@ class NullPropagation:
         self._lost: dict[Path, Inputs] = {}
         self._refused: dict[Path, Inputs] = {}
         self._strings: set[Path] = set()
-        self._own_statements, self._own_fields = find_handwritten(program)
+        null_elements = frozenset(filter(self._is_null_per_element, record_to_slots(self._input)))
+        self._own_statements, self._own_fields = find_handwritten(program, null_elements)
         self._trace_outputs(after)
 
     @property

@@ -53,7 +53,7 @@ from ecode.typed import (
     walk,
 )
 from ecode.typed.walking import has_assignment
-from ecode.types import STRING, Array, Basic, Field, Pointer, Record, flat
+from ecode.types import INT32, STRING, Array, Basic, Field, Pointer, Record, flat
 from morph.analysis.assignments import is_refusal
 from morph.analysis.marks import find_marked, find_tested
 from morph.analysis.pointees import without_pointees
@@ -141,7 +141,7 @@ def _edit(program: Program, target: Record, fillings: Mapping[Path, _Filling]) -
     for start, end, replacement in sorted(edits, key=lambda edit: edit[:2], reverse=True):
         text = text[:start] + replacement + text[end:]
     params = [replace(param, type=target) if param.mode is Mode.OUT else param for param in program.params]
-    return ecode.compile(text, params, program.checked.returns, limits=program.limits)
+    return ecode.compile(text, params, INT32 if program.checked.returns else None, limits=program.limits)
 
 
 def _list_edits(program: Program, path: Path, marks: str | None, filling: _Filling) -> Iterator[_Edit]:

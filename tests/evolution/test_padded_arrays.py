@@ -149,3 +149,12 @@ def test_a_table_joins_the_members_of_structures_in_a_longer_array():
         [{"u": 1, "k": 2, "v": 1}, None],
         [{"u": 3, "k": 4, "v": 3}, {"u": None, "k": 6, "v": 5}],
     ]
+
+
+def test_a_null_element_makes_only_what_is_computed_from_it_null():
+    scalars = {"pack": {"id": "int32", "x": "int16", "y": "int16", "z": "int16"}}
+    put(SHORT, {"id": 1, "cells": [4, 5]})
+    version = pbio.evolve(LONG, scalars, changes={"cells": "{x, y, z}"})
+    assert read(readerFormat=version) == {"id": [1], "x": [4], "y": [5], "z": [None]}
+    assert read(readerFormat=LONG, filter="{ return input.cells[2] == 0; }")["id"] == []
+    assert read(readerFormat=LONG, filter="{ return input.cells[1] == 5; }")["id"] == [1]

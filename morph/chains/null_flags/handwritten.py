@@ -17,8 +17,10 @@ from ecode.passes.written_fields import field_path
 from ecode.typed import (
     Block,
     Break,
+    Constant,
     Continue,
     Declare,
+    Element,
     Goto,
     If,
     Local,
@@ -31,10 +33,10 @@ from ecode.typed import (
     Typed,
     walk,
 )
-from ecode.typed.walking import innermost_field, is_of_output
+from ecode.typed.walking import innermost_field, is_of_input, is_of_output
 from ecode.types import STRING, Pointer
 from morph.analysis.marks import find_tested
-from morph.analysis.slots import FOR_NULLABLE_TWINS, list_prefixes, record_to_slots
+from morph.analysis.slots import FOR_NULLABLE_TWINS, Slot, list_prefixes, record_to_slots
 from morph.chains.null_flags.places import is_of_record, place_to_slot
 from morph.effects import parameter_type, program_to_dependences
 from morph.refusals import find_refusal_at
@@ -44,15 +46,18 @@ _GENERATED_VARIABLE = re.compile(r"(?:[iv]\d+|length)_*")
 
 
 @lru_cache(maxsize=1 << 10)
-def find_handwritten(program: Program) -> tuple[frozenset[int], frozenset[Path]]:
+def find_handwritten(
+    program: Program, null_elements: frozenset[Slot] = frozenset()
+) -> tuple[frozenset[int], frozenset[Path]]:
     """Return the places of the outermost hand-written statements in the text, and the fields that these write.
 
-    A generated statement counts too if it writes a field that they use.
+    A generated statement counts too if it writes a field that they use. So does one that picks a single element
+    among `null_elements` without a test: only a flag tells its null from those of its neighbours.
     """
-    if program.source.startswith(FOR_NULLABLE_TWINS):
-        return frozenset(), frozenset()
     tree = program.checked
-    own = list(_list_handwritten(program, tree.body))
+    own = [] if program.source.startswith(FOR_NULLABLE_TWINS) else list(_list_handwritten(program, tree.body))
+    if null_elements:
+        own += [statement for statement in flat_statements(tree.body) if _picks(program, statement, null_elements)]
     if not own:
         return frozenset(), frozenset()
 
@@ -74,6 +79,15 @@ def _list_handwritten(program: Program, statement: Statement) -> Iterator[Statem
             yield from _list_handwritten(program, part)
     else:
         yield from flat_statements(statement)
+
+
+def _picks(program: Program, statement: Statement, slots: frozenset[Slot]) -> bool:
+    """Whether a statement reads an element of the input by a constant index, and never tests it for null."""
+    nodes = list(walk(statement))
+    elements = (node for node in nodes if isinstance(node, Element) and isinstance(node.index, Constant))
+    picked = {place_to_slot(element) for element in elements if is_of_input(element)} & slots
+    operands = program_to_dependences(program).statements if picked else {}
+    return not picked <= {slot for node in nodes if node.at in operands for slot in operands[node.at].tested}
 
 
 def _is_handwritten(program: Program, node: Typed) -> bool:

@@ -1,7 +1,7 @@
 """Adds to a program the checks by which a value that it cannot carry makes a bad record.
 
 E-code is C, and the text of a stored program decides an ID. So only the tree that a read or a channel runs has these
-checks: of integers (`integer_range`), of floats with 32 bits (`float_range`), and of decimals (`unfit_decimals`).
+checks: of integers (`integer_range`), of floats with 32 bits (`float_range`), and of decimals (`decimal_range`).
 
 >>> from ecode.types import INT16, INT32, Field, record
 >>> from morph.refusals import find_refusal
@@ -25,9 +25,9 @@ from dataclasses import replace
 import ecode
 from ecode.program import replace_tree
 from ecode.typed import walk
+from morph.chains.decimal_range import check_decimal_range
 from morph.chains.float_range import check_float_range
 from morph.chains.integer_range import check_integer_range
-from morph.chains.unfit_decimals import check_decimals
 from morph.units import Path
 
 
@@ -38,7 +38,7 @@ def add_checks(program: ecode.Program, unwanted: Collection[Path] = (), *, may_d
         unwanted: fields of the output that nobody takes. They are checked only if the program reads them.
         may_drop: whether the program drops a record by returning zero. What it has assigned then does not matter.
     """
-    tree = check_decimals(check_float_range(program.checked, unwanted))
+    tree = check_decimal_range(check_float_range(program.checked, unwanted))
     tree = check_integer_range(tree, unwanted, may_drop=may_drop)
     return program if tree is program.checked else replace_tree(program, tree)
 

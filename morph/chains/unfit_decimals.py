@@ -6,7 +6,7 @@ The inverse of a copy from a decimal to a float (see `stored_steps.read_upgrades
     to.x = !(fabs(round(from.x * 100.0)) < 1e4) ? 700 : round(from.x * 100.0);      for a reader's type with 7
     to.x = !(1e4 > fabs(round(from.x * 100.0))) ? 700 : round(from.x * 100.0);      for the option `defaults` with 7
 
-`check_decimals` makes a trap of the first two tests, except that a default stands for NaN, which is no number. The
+`decimal_range` makes a trap of the first two tests, except that a default stands for NaN, which is no number. The
 third is spelled otherwise so that it stays an order, even in a program that is generated again from its expressions.
 """
 
@@ -18,79 +18,16 @@ from decimal import Decimal
 
 import ecode
 from ecode.defaults import stored_default
-from ecode.typed import (
-    Assign,
-    Call,
-    Choice,
-    Compare,
-    Constant,
-    Evaluate,
-    Expression,
-    If,
-    Logical,
-    Not,
-    Read,
-    Statement,
-    Typed,
-    TypedProgram,
-    place_text,
-    rewritten,
-    walk,
-)
-from ecode.types import INT32, Default, Field, Record
-from morph.analysis.assignments import find_input_path
+from ecode.types import Default, Field, Record
 from morph.chains.record_route import NamedProgram, RecordRoute
-from morph.chains.traps import Traps
 from morph.comparison.convertible import DECIMAL
 from morph.effects import parameter_type
-from morph.refusals import DECIMAL_MISFIT
 from morph.shortform.recovered_fills import find_converted
 from morph.shortform.writer import STEP_LIMITS
 from morph.transforms import Route, Transform
 from morph.units import Path, record_to_leaves
 
 _MISFIT = r"!\(fabs\(round\(.*\)\) < 1e\d+\)"
-
-
-def check_decimals(program: TypedProgram) -> TypedProgram:
-    """End the record where a float is too large for its decimal, or where NaN would become null."""
-    if "fabs(round(" not in program.source:
-        return program
-    traps = Traps(program)
-
-    def refuse(misfit: Expression, digits: Expression, *, has_default: bool) -> Expression:
-        read = (find_input_path(node.place) for node in walk(digits) if isinstance(node, Read))
-        at, trap = traps.at, traps.add(next(filter(None, read), ("a float",)), DECIMAL_MISFIT)
-        if has_default:
-            trap = Logical(at, INT32, "||", Compare(at, INT32, "!=", digits, digits), trap)
-        return Logical(at, INT32, "&&", misfit, trap)
-
-    def check(node: Typed) -> Typed:
-        match node:
-            case Choice() if digits := _find_digits(node.condition):
-                return replace(node, condition=refuse(node.condition, digits, has_default=True))
-            case If(condition=Not(value=misfit) as fits) if digits := _find_digits(misfit):
-                has_default = _fills_one_place(node.then, node.otherwise)
-                return replace(node, condition=replace(fits, value=refuse(misfit, digits, has_default=has_default)))
-        return node
-
-    return traps.finish(rewritten(program.body, check))
-
-
-def _find_digits(test: Expression) -> Expression | None:
-    """Return the `x` of `!(fabs(round(x)) < limit)`."""
-    match test:
-        case Not(value=Compare(op="<", left=Call(arguments=(Call() as inner,)) as size, right=Constant())):
-            if (size.function.name, inner.function.name) == ("fabs", "round"):
-                return inner.arguments[0]
-    return None
-
-
-def _fills_one_place(*branches: Statement | None) -> bool:
-    """Whether all branches assign the same field. One that makes it null assigns nothing, or a hidden field."""
-    nodes = [branch.expression if isinstance(branch, Evaluate) else None for branch in branches]
-    places = {place_text(node.place) if isinstance(node, Assign) else None for node in nodes}
-    return len(places) == 1 and None not in places
 
 
 def default_unfit_decimals(route: RecordRoute, seen: Record, *, is_ordered: bool) -> RecordRoute:

@@ -179,16 +179,14 @@ def test_the_hinted_command_replaces_a_wrong_sidecar_index(pbio, tmp_path):
     assert read(predicate="x > 1") == {"x": [5]}
 
 
-def test_the_warning_of_a_null_in_all_tables_says_how_to_get_the_value(pbio, caplog):
+def test_the_error_of_a_value_in_all_tables_says_how_to_get_it(pbio):
     narrow = {"r": {"n": "int32"}}
     put(narrow, {"n": 1})
     put(evolve(narrow, {"r": {"count": "int64"}}, changes={"n": "count"}), {"count": 2**40}, path="in/2.ffs")
     put({"other": {"n": "int32"}}, {"n": 7}, path="in/3.ffs")
-    pbio("convert", "in", "-o", "out", "--all")
-    assert pq.read_table("out/r")["n"].to_pylist() == [1, None]
-    [warning] = [text for text in caplog.messages if "is null" in text]
-    assert "schema" not in warning
-    flag = re.search(r"with --name in place of --all, name the record's own version with (\S+)", warning)[1]
+    assert "read the record as its own version" in pbio("convert", "in", "-o", "out", "--all").err
+    error = pbio("convert", "in", "-o", "out.parquet", "--name", "r").err
+    flag = re.search(r"its own version with ([\w-]+)", error)[1]
     pbio("convert", "in", "-o", "out.parquet", "--name", "r", flag, "r@2")
     assert pq.read_table("out.parquet")["count"].to_pylist() == [1, 2**40]
 

@@ -22,6 +22,7 @@ from pbio_spark.wire import ITEM_HEAD, encode
 from tests import command
 from tests.selection import sample
 from tests.spark.files.skipping.made import index
+from tests.unreadable import as_other_writers
 
 run_pbio = command.pbio
 
@@ -42,7 +43,7 @@ def write(path, form, rows):
     """Write rows whose text is given as bytes. The array `c` is filled up with zeros."""
     if isinstance(rows, list):
         rows = pa.Table.from_pylist([row | {"c": row["c"].ljust(48, b"\0")} for row in rows])
-    with pbio.open_writer(path, form, strict=False) as writer:
+    with as_other_writers(), pbio.open_writer(path, form) as writer:
         writer.write(rows)
 
 
@@ -200,9 +201,10 @@ def test_spark_sees_decoded_text_in_pushed_filters_and_programs(tmp_path, spark)
 
 @pytest.mark.more
 def test_a_channel_is_filtered_by_the_reader_and_not_by_a_modulator(tmp_path):
-    channel = pbio.ChannelSpace.create(tmp_path, strict=False).create_channel("items", ITEM)
+    channel = pbio.ChannelSpace.create(tmp_path).create_channel("items", ITEM)
     stored = [{"id": n, "s": text.encode("cp037"), "c": bytes(48)} for n, text in enumerate(["a", "b"])]
-    channel.submit(pa.Table.from_pylist(stored))
+    with as_other_writers():
+        channel.submit(pa.Table.from_pylist(stored))
     source = '{ return input.s == "b"; }'
     assert read_ids(tmp_path, channel="items", encoding="cp037", filter=source) == [1]
     error = refusal(tmp_path, channel="items", encoding="cp037", modulator={"filter": source})

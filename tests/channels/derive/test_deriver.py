@@ -19,7 +19,7 @@ from tests.channels.spaces import again, everything, surviving, values
 
 STOCK = record("stock", [Field("name", STRING), Field("price", FLOAT64), Field("volume", INT32)])
 TURNOVER = record("turnover", [Field("name", STRING), Field("amount", FLOAT64), Field("unset", INT64)])
-SLOW = "{ int i, s = 1; for (i = 0; i < 900000; i++) s = s * 3 + i; return s; }"
+SLOW = "{ int i; unsigned s = 1; for (i = 0; i < 900000; i++) s = s * 3 + i; return s; }"
 PRODUCT = "{ if (input.volume == 0) return 0; output.name = input.name; output.amount = input.price * input.volume; }"
 
 
@@ -176,7 +176,7 @@ def test_the_cost_of_an_event_has_a_limit_that_can_be_raised(stocks: Channel) ->
 
 
 def test_where_the_event_decides_those_beyond_the_limit_are_left_out(stocks: Channel) -> None:
-    source = "{ int i, s = 1; for (i = 0; i < input.price; i++) s = s * 3 + i; return s; }"
+    source = "{ int i; unsigned s = 1; for (i = 0; i < input.price; i++) s = s * 3 + i; return s; }"
     stocks.space.derive_channel("some", "stocks", filter=source, max_cost=5_000)
     other = again(stocks.space)  # the limit is in the log
     other.channel("stocks").submit([stock("a", 3), stock("b", 1e6), stock("c", 5)])

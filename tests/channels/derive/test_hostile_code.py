@@ -79,7 +79,7 @@ def test_code_that_always_traps_is_suspended_until_it_changes(
 @pytest.mark.more
 @pytest.mark.parametrize("state", [None, {"n": 0}])
 def test_code_that_one_source_cannot_afford_is_derived_at_another(base: Channel, state: dict[str, Any] | None) -> None:
-    source = "{ int i, k = 1; for (i = 0; i < 1000; i++) k = k * 3 + i; return k != 0; }"
+    source = "{ int i; unsigned k = 1; for (i = 0; i < 1000; i++) k = k * 3 + i; return k != 0; }"
     dear = base.space.derive_channel("dear", "base", filter=source, state=state)
     poor = ChannelSpace.open(base.space.root, source=Source("poor", max_cost=100))
     poor.channel("base").submit(rows(1))

@@ -17,6 +17,7 @@ from tests.channels.concentrator.conftest import sockets  # noqa: F401
 from tests.channels.live.conftest import runtime  # noqa: F401
 from tests.channels.sensors import PLAIN_V2, V1, V2, V3, C, F, row
 from tests.channels.spaces import again, values
+from tests.unreadable import as_other_writers
 
 HOT = "{ return input.temp > 200 && input.rh > 0; }"
 DIVIDING = pbio.evolve(V1, PLAIN_V2, changes={"rh": "humidity"}, upgrade={"site": '10 / n > 1 ? "a" : "b"'})
@@ -253,7 +254,8 @@ def test_a_step_that_can_fail_is_refused_for_a_kept_value(space, old, new, value
 def test_a_kept_number_without_a_name_stops_an_evolution(space):
     state = {"type": "enumeration", "symbols": {"off": 0, "on": 1}}
     old = {"r": {"x": state}}
-    pbio.ChannelSpace.open(space.root, strict=False).create_channel("c", old).submit(pa.table({"x": [7]}))
+    with as_other_writers():
+        space.create_channel("c", old).submit(pa.table({"x": [7]}))
     with pytest.raises(pbio.PbioError, match=r"PBIO_CANNOT_EVOLVE.*not all kept events"):
         space.evolve_channel("c", pbio.evolve(old, {"r": {"y": state}}, changes={"x": "y"}))
 

@@ -222,7 +222,7 @@ def test_what_a_program_made_follows_the_same_rule(type_: Basic) -> None:
             continue
         columns = ProgramOutput(record("r", [Field("v", type_)]), ColumnSpec(pa.schema([("v", want)])))
         column = Column(length=len(values), children={"v": Column(length=len(values), data=made)})
-        batch, bad = columns.to_batch(column)
+        batch, bad, _ = columns.to_batch(column)
         expected = [survivor(exact(type_, None, value), want) for value in values]
         assert sorted(bad.tolist()) == [i for i, value in enumerate(expected) if value is None]
         for i, value in enumerate(expected):

@@ -38,6 +38,11 @@ from pbio_spark.wire.images import Value
 ASK_FOR_NUMBERS = "ask for the numbers: BIGINT"
 """The hint for a number of an enumeration that has no name."""
 
+READ_AS_SENT = Remedies(
+    "leave the column out, or read the record as its own version", Remedy("with {readerFormat}"), by=" "
+)
+LEAVE_OUT = Remedy("with {mode=DROPMALFORMED} such a record is left out")
+
 
 def explain(
     record: bytes, form: Format | None, plan: Plan | None, status: int, encoding: str, file: str, offset: int
@@ -155,7 +160,7 @@ def _explain_step(node: Scalar) -> tuple[str, str]:
     if node.bounds:
         reason += f": the steps between the versions can carry only {node.bounds[0]} to {node.bounds[1]}"
     return reason, Remedies(
-        Remedy("name the record's own version with {readerFormat}, or leave the column out"),
+        READ_AS_SENT,
         "let the step limit the value, or cast it if it may wrap",
         Remedy("with {mode}=DROPMALFORMED such a record is left out"),
     )

@@ -17,10 +17,8 @@ from morph.refusals import (
     find_refusal,
 )
 from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.columns.decode.explain import LEAVE_OUT, READ_AS_SENT
 from pbio_spark.formats import Format
-
-_READ_AS_SENT = Remedy("name the record's own version with {readerFormat}, or leave the column out")
-_LEAVE_OUT = Remedy("with {mode=DROPMALFORMED} such a record is left out")
 
 
 def trap_to_error(trap: ecode.Trap, name: str, source: str, format_: Format, *, is_step: bool) -> PbioError | None:
@@ -36,7 +34,7 @@ def trap_to_error(trap: ecode.Trap, name: str, source: str, format_: Format, *, 
     # A generated transform refuses a value by dividing by zero, and a remark in its source has the reason.
     remark = find_refusal(source, trap.line, trap.column) if trap.kind is TrapKind.DIVISION_BY_ZERO else ""
     if remark.startswith(NULL_IN):
-        hints = Remedies(*[_READ_AS_SENT] * is_step, TEST_FOR_NULL, _LEAVE_OUT)
+        hints = Remedies(*[READ_AS_SENT] * is_step, TEST_FOR_NULL, LEAVE_OUT)
         return PbioError("PBIO_TRAP", f"the {name} ended: {remark}", format=format_name, hint=hints)
     if reason := remark or trap.reason:
         hint: str = Remedy("name a type that has the value with {readerFormat}, or a wider column")
@@ -59,13 +57,13 @@ def trap_to_error(trap: ecode.Trap, name: str, source: str, format_: Format, *, 
         "PBIO_TRAP",
         f"the {name} ended: {trap.message}\n{trap.excerpt}",
         format=format_name,
-        hint=Remedies(*[_READ_AS_SENT] * is_step, f"{count_hint}let the program check for it", _LEAVE_OUT),
+        hint=Remedies(*[READ_AS_SENT] * is_step, f"{count_hint}let the program check for it", LEAVE_OUT),
     )
 
 
 def _hint_at_refusal(remark: str, *, is_step: bool) -> str:
     """A step between versions is the sender's, and the reader can only avoid or replace it."""
-    remedies: list[str] = [_READ_AS_SENT] * is_step
+    remedies: list[str] = [READ_AS_SENT] * is_step
     if remark.endswith(DECIMAL_MISFIT):
         remedies.append(Remedy("give such floats a value with the option {defaults}, or in a list by an `upgrade`"))
     elif f"{ASSIGNED_MISFIT} in line" in remark:
@@ -76,4 +74,4 @@ def _hint_at_refusal(remark: str, *, is_step: bool) -> str:
         remedies.append("return a comparison, as in `return x != 0;`")
     elif not is_step:
         remedies.append("give the field a wider type, or let the program cast the value")
-    return Remedies(*remedies, _LEAVE_OUT)
+    return Remedies(*remedies, LEAVE_OUT)

@@ -4,18 +4,23 @@ from __future__ import annotations
 
 import math
 import random
-from itertools import pairwise
+from itertools import islice, pairwise
 from pathlib import Path
 from typing import Any
 
 import pyarrow as pa
 import pytest
 
+import ecode
 import pbio_spark as pb
 from ecode.semantics.arithmetic import limits, round_single
 from ecode.types import Array, Basic, Kind, Record, Ref, Type
 from morph import compile_transform
+from morph.chains.checks import add_checks
+from morph.comparison.convertible import shape
 from morph.effects import programs_to_effects
+from morph.shortform.numbers import type_to_c
+from morph.units import field_at
 from pbio_spark.formats.arrow.written import columns_to_record
 from tests.selection import LONG, sample
 
@@ -33,9 +38,13 @@ def version(rng: random.Random, number: int) -> Record:
     return pb.parse_record({"r": {f"{name}{number}": type_ for name, type_ in fields}, "point": point})
 
 
-def transform(rng: random.Random, new: int, old: int) -> str:
+def transform(rng: random.Random, new: int, old: int, target: Record) -> str:
     def assign(to: str, *sources: str) -> str:
-        return f"old.{to} = {rng.choice(VALUES).replace('#', f'new.{rng.choice(sources)}')};"
+        """Most values are cast, or hardly a record would pass all checks."""
+        field = field_at(target, tuple(to.replace("[i]", "").split(".")))
+        assert field is not None
+        cast = f"({type_to_c(shape(field.type).core)})" * (rng.random() < 0.9)
+        return f"old.{to} = {cast} ({rng.choice(VALUES).replace('#', f'new.{rng.choice(sources)}')});"
 
     def each(name: str, body: str) -> str:
         count = f"new.{name}{new}_count"
@@ -84,6 +93,16 @@ def shown(output: Any) -> Any:
     return output.decode() if isinstance(output, bytes) else output
 
 
+def run_all(programs: list[ecode.Program], row: dict[str, Any]) -> dict[str, Any] | None:
+    """The output of the last program; None if one cannot carry a value."""
+    try:
+        for program in programs:
+            row = program.run({"new": row}).outputs["old"]
+    except ecode.Trap:
+        return None
+    return row
+
+
 def write(path: Path, formats: list[pb.Format], rows: list[dict[str, Any]]) -> None:
     with pb.open_writer(path, formats[-1], beside=formats[:-1]) as writer:
         writer.write(rows)
@@ -97,17 +116,15 @@ def test_any_query_gives_what_the_whole_programs_give(seed: int, tmp_path: Path,
     records = [version(rng, number) for number in range(rng.randint(2, 4))]
     formats, programs = [pb.Format.of(records[0])], []
     for number, (old, new) in enumerate(pairwise(records)):
-        text = transform(rng, number + 1, number)
+        text = transform(rng, number + 1, number, old)
         formats.append(pb.evolve(formats[-1], pb.Format.of(new), text))
-        programs.insert(0, compile_transform(text, new, old))
+        programs.insert(0, add_checks(compile_transform(text, new, old)))
     wanted = []
     for part in range(8):
-        rows = [value(rng, Ref("r"), records[-1], 10 * part - 40) for _ in range(5)]
-        write(tmp_path / f"{part}.ffs", formats, rows)
-        for row in rows:
-            for program in programs:
-                row = program.run({"new": row}).outputs["old"]
-            wanted.append(shown(row))
+        drawn = (value(rng, Ref("r"), records[-1], 10 * part - 40) for _ in range(200))
+        carried = list(islice(((row, output) for row in drawn if (output := run_all(programs, row))), 5))
+        write(tmp_path / f"{part}.ffs", formats, [row for row, _ in carried])
+        wanted += (shown(output) for _, output in carried)
     assert pbio("index", tmp_path).code == 0
     names = [field.name for field in records[0].fields if not field.notes.hidden]
     for columns in (names, rng.sample(names, 3)):

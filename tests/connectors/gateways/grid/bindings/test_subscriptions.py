@@ -98,7 +98,7 @@ def test_fields_count_and_period(tmp_path: Path) -> None:
     asyncio.run(main())
 
 
-SLOW = "{ int i, s = 0; for (i = 0; i < 900000; i++) s = s * 3 + i; return s; }"
+SLOW = "{ int i; unsigned s = 0; for (i = 0; i < 900000; i++) s = s * 3 + i; return s; }"
 
 
 @pytest.mark.more

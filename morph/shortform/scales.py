@@ -55,6 +55,7 @@ class Amount:
         is_counted: whether a cast to an integer has said that its fields count their last digits, such as cents.
         is_open: whether it may have any scale, and so may a product with it.
         units: those that its fields state.
+        converted: the product of the factors that undo the scale of a field, as in `price / 100.0`.
     """
 
     term: Term
@@ -67,6 +68,7 @@ class Amount:
     is_counted: bool = False
     is_open: bool = False
     units: frozenset[str] = frozenset()
+    converted: Fraction = _ONE
 
 
 def find_scale_doubts(text: str, source: Record, prefix: str, target: Field) -> list[ScaleDoubt]:
@@ -170,8 +172,10 @@ class ScaleFollower(ABC):
         self.has_corrected, ratio = True, wanted.scale / amount.scale
         if self._has_times:  # a wrong conversion, as in `(end - start) / 1000` for seconds
             ratio /= math.prod(factor for factor in amount.factors if _converts_times(factor))
+        else:
+            ratio /= amount.converted
         op, number = ("*", self._spell_factor(ratio)) if ratio.denominator == 1 else ("/", repr(float(1 / ratio)))
-        return replace(wanted, term=join(op, amount.term, Term(number), None), factors=())
+        return replace(wanted, term=join(op, amount.term, Term(number), None), factors=(), converted=_ONE)
 
     def _spell_factor(self, factor: Fraction) -> str:
         return str(factor)
@@ -192,7 +196,11 @@ class ScaleFollower(ABC):
         else:  # each may have been brought to a third scale
             shared = set.intersection(*map(list_scales, scaled))
             is_one = len({(amount.scale or _ONE) * math.prod(amount.factors) for amount in scaled}) == 1
-            model = replace(scaled[0], scale=max(shared), factors=()) if shared and not is_one else scaled[0]
+            model = (
+                replace(scaled[0], scale=max(shared), factors=(), converted=_ONE)
+                if shared and not is_one
+                else scaled[0]
+            )
         model = replace(model, is_counted=bool(scaled) and all(amount.is_counted for amount in scaled))
         amounts = [self._scale_constant(amount, model) for amount in amounts]
         if len({(amount.scale or _ONE) * math.prod(amount.factors) for amount in scaled}) == 1:
@@ -239,6 +247,9 @@ class ScaleFollower(ABC):
             is_counted = len(scaled) == 1 and scaled[0].is_counted and scaled[0].is_stated
             is_stored = left.is_stored or right.is_stored
             units = left.units | right.units
+            undoes = left.term.field and left.is_stored and right.constant and factors == (1 / (left.scale or _ONE),)
+            converted = factors[0] if undoes else left.converted * right.converted**power
+            product = replace(product, converted=converted)
             return replace(product, is_stored=is_stored, constant=constant, is_counted=is_counted, units=units)
         if op not in ("+", "-", "%", *COMPARISONS):
             return Amount(join(op, left.term, right.term, None))

@@ -105,7 +105,8 @@ class ProgramFlow[V](ABC):
         if parts := self._copy_parts(node, value):
             self._state |= {(*place, *part): writes for part, writes in parts.items()}
             return ()
-        writes = tuple(self.store(node, value))
+        is_address = isinstance(value, syntax.Unary) and value.op == "&"
+        writes = (is_address and self.find_writes(self.find_place(value))) or tuple(self.store(node, value))
         is_element = any(isinstance(part, syntax.Index) and _has_number(part) for part in walk_syntax(target))
         if is_element and not self.reads(value, place):  # the other elements keep their values
             writes += tuple(write for write in self.find_writes(place) if not self._has_target(write, target))

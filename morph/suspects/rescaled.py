@@ -80,11 +80,16 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
             has_fraction = " / " in term.text or node.at in self.text.float_assignments
             is_cut = has_fraction and node.at in self.text.whole_operations
             value = self.text.spell_rounded(term, is_added=op in ("+", "-")) if is_cut else term.text
+            if is_cut and path is not None and self._is_date(path):  # the day that it is in, not the nearest
+                value = f"(long) ({term.text}) - ((long) ({term.text}) > {term.after('>')})"
             correction = self.text.correct(node, value)
             if isinstance(node, syntax.Assign) and op not in ("", "+", "-"):
                 correction = self.text.correct(node, f"{self.text.quote(node.target).text} = {value}", node)
         reason = reason or "the program sees stored numbers, whose scales do not match"
         self._mistakes[node.at, write.part] = ValueMistake(node.at, path, reason, correction, _CAST)
+
+    def _is_date(self, path: Path) -> bool:
+        return any(place[1:] == path and field.notes.logical == "date" for place, field in self.outputs.items())
 
     # Statements
 
@@ -174,7 +179,7 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
     def _measure_field(self, field: Field, text: str) -> Amount:
         self.has_other_units = False
         amount, core = self.measure(Term(text, field=field)), shape(field.type).core
-        is_number = isinstance(core, Basic) and core.kind is not Kind.STRING and not field.notes.symbols
+        is_number = isinstance(core, Basic) and core.kind not in (Kind.STRING, Kind.BOOLEAN) and not field.notes.symbols
         if self._has_times:
             is_number &= self.is_stored(field) or (bool(field.notes.units) and not self.has_other_units)
         else:
@@ -195,8 +200,8 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
 
     @override
     def _apply(self, op: str, left: Amount, right: Amount) -> Amount:
-        """The bytes of a wide decimal have no scale of their own."""
-        if left.is_wide or right.is_wide:
+        """The bytes of a wide decimal have no scale of their own, and `price % 100` may count cents."""
+        if left.is_wide or right.is_wide or (op == "%" and right.scale is None):
             return Amount(join(op, left.term, right.term, None), is_open=True)
         return super()._apply(op, left, right)
 

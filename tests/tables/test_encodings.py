@@ -219,7 +219,7 @@ def test_filters_see_decoded_text(tmp_path, codec):
     word, letter = max(texts[1:], key=len), chance.choice(LETTERS[codec][:4])
     tests = {
         f"input.s == {quoted(word)}": lambda text: text == word,
-        f"strndup(input.c, 48) != {quoted(word)}": lambda text: text != word,
+        f"input.c != {quoted(word)}": lambda text: text != word,
         f"strcmp(input.s, {quoted(word)}) < 0": lambda text: text < word,
         f"strstr(input.s, {quoted(letter)}) != 0": lambda text: letter in text,
         "strchr(input.s, 'A') != 0": lambda text: "A" in text,
@@ -286,7 +286,6 @@ def test_steps_between_versions_keep_text(tmp_path, codec):
         ("cp037", "input.c[0] == 'a'"),
         ("shift_jis", "input.c[1] == 'A'"),
         ("gbk", 'strstr(input.s, "a") == input.s'),
-        ("gbk", 'input.c == "a"'),
         ("cp1252", 'input.c[0] == input.s[strcspn(input.s, "a")]'),
         ("ascii", '(input.id ? "é" : "a") == input.s'),
     ],

@@ -64,7 +64,7 @@ from pbio_spark.base.encodings import LATIN_1, UTF_8
 from pbio_spark.base.errors import PbioError
 
 _LITERAL = re.compile(r'"(?:[^"\\]|\\.)*+"', re.DOTALL)
-_AS_STRINGS = 'compare text as strings, as in strndup(input.name, 12) == "abc", which needs #include <text.h>'
+_AS_STRINGS = 'compare whole texts, as in input.name == "abc"'
 
 
 def adapt_steps(steps: Sequence[ChainStep], codec: str) -> Sequence[ChainStep]:

@@ -202,6 +202,7 @@ def test_a_subscriber_and_derived_channels_are_doubted(tmp_path):
     after.submit({"price": Decimal("1.25")})
     with pytest.raises(pbio.PbioError, match="in the stored step"):
         before.subscribe(print, start="earliest").run()
+    assert [event.values for event in after.subscribe(start="earliest").events()] == [{"price": Decimal("1.25")}]
     with pytest.raises(pbio.PbioError, match="in the stored step"):
         space.derive_channel("large", before, filter="{ return input.x > 100; }")
     space.derive_channel("all", before, filter="{ return 1; }")

@@ -22,7 +22,7 @@ from pbio_spark.versioning.names.stability import NO_FILES
 
 _WHOLE_INPUT = re.compile(r"=\s*input\s*;")
 _HINT = (
-    "give `evolve_channel` the version with a corrected program; or write the code for the version of the events; "
+    "derive from a handle of the events' own version, with code for that; "
     "or, if the step is right, open the space with strict=False, also where events are published"
 )
 

@@ -47,6 +47,9 @@ def find_stored_doubts(query: ReadQuery, taken: Transform) -> Iterator[StepDoubt
 
 
 def _spell_hint(query: ReadQuery, step: Transform, suspect: Suspect, entry: Mapping[str, object]) -> str:
+    if not query.plan.wording.has_options:  # a subscriber or a deserialiser, which takes no entries
+        own = f"give the events' own version, {query.label(step.source)} or {query.label(step.target)}, as the type"
+        return f"{own}; or, if the step is right, open the space with strict=False, or set PBIO_STRICT=false"
     advice = suspect.hint if suspect.correction is None else suspect.correction.hint
     how = "which has that line" if suspect.correction else "with that correction"
     replacement = Remedy("to replace the step, give {transforms}={}, {}", spell_entry(query, (step,), entry), how)

@@ -28,11 +28,10 @@ from ecode.types import (
     Ref,
     Struct,
     Type,
-    flat,
     references,
 )
 from morph.analysis.slots import list_fields
-from morph.comparison.convertible import DECIMAL, shape
+from morph.comparison.convertible import DECIMAL, field_to_look, shape
 from morph.in_place import in_place
 from morph.units import Path, field_at, record_to_fields, struct_at
 
@@ -144,9 +143,13 @@ def has_null_elements(field: Field) -> bool:
 @lru_cache(maxsize=1 << 10)
 def list_fixed_arrays(record: Record) -> Mapping[Path, int]:
     """List the arrays of one fixed dimension that are no text, each with its length."""
-    types = ((path, flat(own.type)) for path, own in record_to_fields(record).items())
-    arrays = ((path, type_.dims) for path, type_ in types if isinstance(type_, Array) and type_.element != CHAR)
-    return {path: dims[0] for path, dims in arrays if len(dims) == 1 and isinstance(dims[0], int)}
+    lengths = {}
+    for path, field in record_to_fields(record).items():
+        own = shape(field.type)
+        own = field_to_look(field).shape if own.core == CHAR else own  # 16 characters may be one decimal
+        if own.core != CHAR and len(own.dims) == 1 and own.dims[0] is not None:
+            lengths[path] = own.dims[0]
+    return lengths
 
 
 def with_null_elements(record: Record, paths: Collection[Path] | None = None) -> Record:
@@ -155,8 +158,8 @@ def with_null_elements(record: Record, paths: Collection[Path] | None = None) ->
 
 
 def with_marked_elements(record: Record, paths: Collection[Path]) -> Record:
-    """`with_null_elements`, also for arrays of structures."""
-    return _with_marks(record, paths, of_structures=True) if paths else record
+    """`with_null_elements`, also for arrays of structures and for those behind pointers."""
+    return _with_marks(with_array_bits(record, paths), paths, of_structures=True) if paths else record
 
 
 def _with_marks(record: Record, paths: Collection[Path] | None, *, of_structures: bool) -> Record:

@@ -25,7 +25,7 @@ from morph.twins import (
     with_null_bit,
     with_null_elements,
 )
-from morph.units import Path, field_at, overlaps, record_to_fields
+from morph.units import Path, field_at, overlaps, record_to_fields, record_to_leaves
 
 
 class ColumnSource(NamedTuple):
@@ -154,6 +154,19 @@ class FormatPlan:
             for array, length in (list_fixed_arrays(source.reference) if source.reference else {}).items()
             if path[: len(array)] == array != path and stored.get(array, length) != length
         )
+
+    @cached_property
+    def made_maps(self) -> frozenset[Path]:
+        """The maps of `reached` that steps make of something else, such as a list, in which a key may repeat."""
+        stored = {path for path, own in record_to_fields(self.record).items() if own.notes.logical == "map"}
+        values = list_values_in_containers(self.reached)
+        made = set[Path]()
+        for path in record_to_leaves(self.reached):
+            if path[:-1] and path not in values and record_to_fields(self.reached)[path[:-1]].notes.logical == "map":
+                origins = self.effect_at(path).sources
+                if origins and not any(origin in stored or origin[:-1] in stored for origin in origins):
+                    made.add(path[:-1])
+        return frozenset(made)
 
     def effect_at(self, path: Path) -> Effect:
         """Return what a field of `reached` is in terms of the stored fields."""

@@ -53,7 +53,7 @@ from ecode.typed import (
     walk,
 )
 from ecode.typed.walking import has_assignment
-from ecode.types import INT32, STRING, Array, Basic, Field, Pointer, Record, flat
+from ecode.types import INT32, STRING, Array, Basic, Field, Pointer, Record, without_pointers
 from morph.analysis.assignments import is_refusal
 from morph.analysis.marks import find_marked, find_tested
 from morph.analysis.pointees import without_pointees
@@ -129,7 +129,7 @@ def pad_with_nulls(program: Program) -> Program:
 
 def _is_done(array: Field, filling: _Filling) -> bool:
     """Pointers and strings are null until they are written."""
-    type_ = flat(array.type)
+    type_ = without_pointers(array.type)
     assert isinstance(type_, Array)
     return filling.sets_marks or type_.element == STRING or isinstance(type_.element, Pointer)
 

@@ -25,7 +25,7 @@ def entries(pairs, names=("key", "value")):
     return pairs and [pair and dict(zip(names, pair, strict=True)) for pair in pairs]
 
 
-ROWS = [[("a", 1), ("b", None)], [], None, [("a", 1), ("a", 2)]]
+ROWS = [[("a", 1), ("b", None)], [], None, [("a", 2)]]
 
 
 @pytest.mark.parametrize("names", [("key", "value"), pytest.param(("name", "n"), marks=pytest.mark.more)])
@@ -48,17 +48,34 @@ def test_each_reader_gets_all_entries(is_list_first, names):
 
 
 @pytest.mark.parametrize("is_list_first", [True, False])
-@pytest.mark.parametrize("entry", [(None, 1), None])
-@pytest.mark.parametrize(("key", "good"), [(pa.string(), "a"), pytest.param(pa.int32(), 7, marks=pytest.mark.more)])
-def test_a_null_key_or_entry_makes_a_bad_record(is_list_first, entry, key, good):
+@pytest.mark.parametrize("fault", ["key is null", "null", "key twice"])
+@pytest.mark.parametrize(
+    ("key", "good"),
+    [
+        (pa.string(), "a"),
+        pytest.param(pa.int32(), 7, marks=pytest.mark.more),
+        pytest.param(pa.struct({"n": pa.int32()}), {"n": 7}, marks=pytest.mark.more),
+    ],
+)
+def test_a_null_key_or_entry_and_a_repeated_key_make_a_bad_record(is_list_first, fault, key, good):
+    entry = {"key is null": (None, 1), "null": None, "key twice": (good, 5)}[fault]
     types = as_list(key), as_map(key)
     new = pbio.evolve(*(types if is_list_first else reversed(types)), changes={})
     listed, mapped = (new.history[0], new) if is_list_first else (new, new.history[0])
     put(listed, {"id": 1, "tags": entries([(good, 1), entry])}, {"id": 2, "tags": entries([(good, 2)])})
-    with pytest.raises(pbio.PbioError, match="null"):
+    with pytest.raises(pbio.PbioError, match=fault.split()[-1]):
         read(readerFormat=mapped)
     assert read(readerFormat=mapped, mode="DROPMALFORMED") == {"id": [2], "tags": [[(good, 2)]]}
     assert read(readerFormat=listed)["tags"][0] == entries([(good, 1), entry])
+
+
+def test_a_subscriber_gets_no_map_with_a_repeated_key():
+    space = pbio.ChannelSpace.create("space")
+    first = space.create_channel("c", as_list())
+    second = space.evolve_channel("c", pbio.evolve(first.format, as_map(), changes={}))
+    first.submit({"id": 1, "tags": entries([("a", 1), ("a", 2)])})
+    with second.subscribe(start="earliest") as subscription, pytest.raises(pbio.PbioError, match="key twice"):
+        list(subscription.events())
 
 
 def test_a_stored_null_key_makes_a_bad_record(tmp_path):

@@ -27,6 +27,7 @@ LONG = pbio.evolve(SHORT, pack("int16[3]"), changes={})
         (pack("float32[1]"), pack("float64[3]"), [1.5], [1.5, None, None]),
         pytest.param(pack("(*int16)[2]"), pack("int16[3]"), [None, 5], [None, 5, None], marks=pytest.mark.more),
         pytest.param(SHORT, pack("(*int16)[3]"), [4, 5], [4, 5, None], marks=pytest.mark.more),
+        pytest.param(pack("*(int16[1])"), pack("*(int16[2])"), [4], [4, None], marks=pytest.mark.more),
         pytest.param(pack("string[1]"), pack("string[2]"), ["a"], ["a", None], marks=pytest.mark.more),
         pytest.param(pack("char[2]"), pack("char[4]"), "ab", "ab", marks=pytest.mark.more),
         pytest.param(

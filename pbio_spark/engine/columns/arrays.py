@@ -101,3 +101,15 @@ def without_null_keys(entries: pa.Array) -> tuple[pa.Array, npt.NDArray[np.int64
     filled = pa.Array.from_buffers(keys.type, len(keys), buffers, offset=keys.offset, children=parts)
     whole = pa.Array.from_buffers(entries.type, len(entries), [None], children=[filled, entries.field(1)])
     return whole, np.flatnonzero(keys.is_null().to_numpy(zero_copy_only=False))
+
+
+def find_repeated_keys(keys: pa.Array, offsets: npt.NDArray[np.int32]) -> npt.NDArray[np.int64]:
+    """Return the numbers of the maps that have a key twice, given the keys of all maps and where each map begins."""
+    if not len(keys):
+        return np.empty(0, np.int64)
+    if pa.types.is_nested(keys.type):  # Arrow cannot hash them
+        keys = pa.array(list(map(repr, keys.to_pylist())))
+    codes = keys.dictionary_encode().indices.to_numpy().astype(np.int64)
+    maps = np.repeat(np.arange(len(offsets) - 1, dtype=np.int64), np.diff(offsets))
+    pairs, counts = np.unique(maps * len(keys) + codes, return_counts=True)
+    return np.unique(pairs[counts > 1] // len(keys))

@@ -66,7 +66,7 @@ def explain(
         return error
     node, path = _find_blamed(plan, status)
     if status > 0 and status & NULL_KEY:
-        return explain_null_key(path).at(file=file, offset=offset, format=form.name)
+        return explain_key(path, is_null=True).at(file=file, offset=offset, format=form.name)
     if status > 0 and status & EXPANDS:
         return PbioError(
             "PBIO_RECORD_EXPANDS",
@@ -110,14 +110,16 @@ def unnamed_to_text(number: int, field: str) -> tuple[str, str]:
     return f"the number {number} of the enumeration {field!r} has no name", ASK_FOR_NUMBERS
 
 
-def explain_null_key(path: str | None) -> PbioError:
-    """Return the error of a record that has a null key for a map."""
+def explain_key(path: str | None, *, is_null: bool) -> PbioError:
+    """Return the error of a record that has a null key for a map, or else the same key twice."""
     hint = Remedies(
         Remedy("if a version has the entries as a list, read that with {readerFormat}"),
         Remedy("leave such records out with {mode}=DROPMALFORMED"),
         by="; or ",
     )
-    return PbioError("PBIO_UNEXPECTED_NULL", "a key of the map is null", field=path, hint=hint)
+    if is_null:
+        return PbioError("PBIO_UNEXPECTED_NULL", "a key of the map is null", field=path, hint=hint)
+    return PbioError("PBIO_VALUE_BEYOND_TYPE", "the list that becomes a map has a key twice", field=path, hint=hint)
 
 
 def beyond_to_text(want: pa.DataType) -> tuple[str, str]:

@@ -99,7 +99,7 @@ def _compile_group(form: Format, route: RecordRoute, group: ColumnGroup) -> Prog
     output_type = _output_type(steps[-1].program)  # This may be a nullable variant of the type reached.
     steps, presence = with_presence(steps, fields)
     unwritten = unwritten_paths(programs_to_effects(route.programs), route.reached)
-    output = ProgramOutput(output_type, group.spec, unwritten, presence)
+    output = ProgramOutput(output_type, group.spec, unwritten, presence, route.plan.made_maps if route.plan else ())
     programs = _compile_pipeline(form, steps, len(steps), group.spec.presentation.codec, {}, has_output=True)
     return _validated(ProgramConverter(programs, output, route.text, route.target, is_optional=group.is_optional))
 

@@ -21,8 +21,8 @@ from ecode.columns import Column
 from ecode.columns.column import ITEMS, TARGET
 from ecode.types import INT64, Array, Basic, Default, Field, Kind, Record, Ref, Struct
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.columns.arrays import build_symbols, build_text, intersect, without_null_keys
-from pbio_spark.engine.columns.decode.explain import beyond_to_text, explain_null_key, unnamed_to_text
+from pbio_spark.engine.columns.arrays import build_symbols, build_text, find_repeated_keys, intersect, without_null_keys
+from pbio_spark.engine.columns.decode.explain import beyond_to_text, explain_key, unnamed_to_text
 from pbio_spark.engine.columns.defaults import default_of
 from pbio_spark.engine.columns.numbers import INT128, Conversion, field_to_conversion
 from pbio_spark.engine.values.lists import bitmap, nest, shape_lengths
@@ -78,6 +78,7 @@ class ProgramOutput:
         spec: the columns wanted.
         unwritten: the paths of fields that count as never written.
         presence: by the path of a field, an outermost pointer that is null where the field is.
+        unique: the paths of the maps in which a repeated key makes a bad record.
 
     Attributes:
         unfilled: the paths of columns that the program never fills, known once there was a batch.
@@ -91,7 +92,9 @@ class ProgramOutput:
         spec: ColumnSpec,
         unwritten: Collection[Path] = (),
         presence: Mapping[Path, str] | None = None,
+        unique: Collection[Path] = (),
     ) -> None:
+        self.unique = frozenset(unique)
         self.unwritten = frozenset(unwritten)
         self.presence = dict(presence or {})
         self.record = record
@@ -288,6 +291,11 @@ class ProgramOutput:
 
         marks = self._present_by_marks(mapped, items.length, context)
         part = self._items(mapped, array, items, replace(context, parent=items, present=marks, rows=element_rows))
+        if mapped.rule is FieldRule.MAP and context.path in self.unique:
+            context.bad.append(rows := context.rows()[find_repeated_keys(part.field(0), offsets)])
+            context.errors.update(
+                (row, explain_key(mapped.where, is_null=False)) for row in {*rows.tolist()} - context.errors.keys()
+            )
         buffers = [bitmap(context.present), pa.py_buffer(offsets)]
         return pa.Array.from_buffers(mapped.arrow, written.length, buffers, children=[part])
 
@@ -302,7 +310,7 @@ class ProgramOutput:
         entries, keyless = without_null_keys(pa.Array.from_buffers(wanted, items.length, [None], children=children))
         if len(keyless):
             context.bad.append(rows := context.rows()[keyless])
-            context.errors.update((row, explain_null_key(mapped.where)) for row in rows.tolist())
+            context.errors.update((row, explain_key(mapped.where, is_null=True)) for row in rows.tolist())
         return entries
 
     def _present_by_marks(self, mapped: Mapped, count: int, context: _Context) -> Mask:

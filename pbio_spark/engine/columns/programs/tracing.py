@@ -113,7 +113,7 @@ class ColumnTracer:
         element = node.type.element
         node = replace(node, type=stored)
         if node.rule is FieldRule.MAP:
-            if not isinstance(stored.element, Ref):
+            if not isinstance(stored.element, Ref) or path in self._plan.made_maps:  # a program checks its keys
                 return None
             return self._with_columns(node, stored.element.name, path, source)
         if node.rule is FieldRule.LIST:

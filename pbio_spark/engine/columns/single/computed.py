@@ -23,6 +23,8 @@ from pbio_spark.formats.arrow.schema import BINARY, VOID
 
 def output_to_row(output: ProgramOutput, run: Run, text: RowText) -> str:
     """Raises NotImplementedError for an output that only batches can show."""
+    if output.unique:
+        raise NotImplementedError
     return _Values(output, run, text).structure(output.schema, output.mapped, output.record.name, _Place((), "0"))
 
 

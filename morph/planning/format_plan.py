@@ -10,7 +10,8 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import NamedTuple
 
-from ecode.types import STRING, Basic, Default, Record
+from ecode.types import STRING, Basic, Default, Record, references
+from morph.analysis.slots import list_prefixes
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Effect, Effects, Linear, Unwritten, effect_at
 from morph.grafts import Donor, graft
@@ -158,14 +159,24 @@ class FormatPlan:
     @cached_property
     def made_maps(self) -> frozenset[Path]:
         """The maps of `reached` that steps make of something else, such as a list, in which a key may repeat."""
-        stored = {path for path, own in record_to_fields(self.record).items() if own.notes.logical == "map"}
-        values = list_values_in_containers(self.reached)
+        stored = record_to_fields(self.record)
+
+        def is_in_map(origin: Path) -> bool:
+            """Whether the innermost array that a stored field lies in, or is, is a map."""
+            around = (stored[outer] for outer in reversed(list_prefixes(origin)) if outer in stored)
+            arrays = (own for own in around if shape(own.type).dims and any(references(own.type)))
+            return next((own.notes.logical == "map" for own in arrays), False)
+
+        fields, values = record_to_fields(self.reached), list_values_in_containers(self.reached)
+        keys = (
+            path for path in fields if path[:-1] and fields[path[:-1]].notes.logical == "map" and path not in values
+        )
         made = set[Path]()
-        for path in record_to_leaves(self.reached):
-            if path[:-1] and path not in values and record_to_fields(self.reached)[path[:-1]].notes.logical == "map":
-                origins = self.effect_at(path).sources
-                if origins and not any(origin in stored or origin[:-1] in stored for origin in origins):
-                    made.add(path[:-1])
+        for key in keys:
+            parts = (path for path in record_to_leaves(self.reached) if path[: len(key)] == key)
+            origins = {origin for part in parts for origin in self.effect_at(part).sources}
+            if origins and not any(map(is_in_map, origins)):
+                made.add(key[:-1])
         return frozenset(made)
 
     def effect_at(self, path: Path) -> Effect:

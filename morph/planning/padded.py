@@ -16,7 +16,6 @@ from morph.effects import effect_at
 from morph.errors import MorphError
 from morph.history import History
 from morph.planning.columns import fold, record_to_folded
-from morph.stored_steps.padding import list_padded
 from morph.transforms import Route, Transform, TransformGraph, list_hops
 from morph.twins import list_fixed_arrays, with_marked_elements
 from morph.units import Path, record_to_fields, record_to_leaves
@@ -24,6 +23,8 @@ from morph.units import Path, record_to_fields, record_to_leaves
 
 def find_padded(graph: TransformGraph, route: Route) -> set[Path]:
     """Find these arrays at the end of a route. Raises what `TransformGraph.effects` raises."""
+    from morph.stored_steps.padding import list_padded  # which loads the compiler, and most reads take no steps
+
     padded = set[Path]()
     for step in route:
         padded = _follow(graph, step, padded) | list_padded(graph.program(step))

@@ -57,10 +57,17 @@ TYPES = [
     ({"s": states("IDLE")}, {"s": states("IDLE", "HOLD")}),
     ({"a": "string", "b": "string"}, {"name": "string"}),
     (XY, {"at": "double[]"}),
+    ({"t": "int16"}, {"t": "int16[4]"}),
     ({"at": "double[2]"}, XY),
     ({"lat": "double"}, {"gps": "at"}, {}, GPS),
     ({"gps": "at"}, {"lat": "double"}, GPS, {}),
     ({"hosts": "host[]"}, {"nodes": "node[]"}, {"host": {"name": "string"}}, {"node": {"label": "string"}}),
+    (
+        {"tags": "tag[]"},
+        {"tags": {"type": "entry[]", "logical": "map"}},
+        {"tag": {"name": "string", "value": "int"}},
+        {"entry": {"key": "string", "value": "int"}},
+    ),
     ({"volts": "double[]"}, {"raw": "double[]", "gain": "double"}),
     ({"temp F": "double"}, {"temp C": "double"}),
 ]

@@ -193,6 +193,13 @@ def list_values_in_containers(record: Record) -> Mapping[Path, Field]:
     return {path: fields[path] for path in last_parts.values()}
 
 
+def is_in_key(record: Record, path: Path) -> bool:
+    """Whether a field is a member of a structure that is the key of a map."""
+    fields, values = record_to_fields(record), list_values_in_containers(record)
+    parts = (path[:depth] for depth in range(2, len(path)) if path[:depth] in fields)
+    return any(fields[part[:-1]].notes.logical == "map" and part not in values for part in parts)
+
+
 def with_null_values(record: Record, paths: Collection[Path]) -> Record:
     """The twin of a record type in which some fields may be null."""
     for path in paths:

@@ -48,7 +48,7 @@ from morph.effects import (
 from morph.refusals import NOT_NULLABLE, TRAP, remark
 from morph.shortform.recovered_fills import find_converted_bytes
 from morph.shortform.recovery import recover_expressions
-from morph.twins import can_be_null, is_array_pointer, list_inner_array_pointers
+from morph.twins import can_be_null, is_array_pointer, is_in_key, list_inner_array_pointers
 from morph.units import Path, field_at, record_to_fields, record_to_leaves, struct_at
 
 _NONE: Inputs = frozenset()
@@ -286,7 +286,9 @@ class NullPropagation:
         is_string = field is not None and shape(field.type).core == STRING
         if is_string and self._effects[path] == Copy(slot_to_path(slot)):
             return True
-        if not (has_place or is_string):
+        is_in_entry = slot.count(EACH) >= places[-1].count(EACH) and slot_to_path(slot) not in self._input_values
+        is_around_key = is_in_entry and is_in_key(self._output, path)
+        if is_around_key or not (has_place or is_string):  # neither a key nor its entry can be null
             return False
         return slot in dependence.tested or (dependence.is_moved and record_to_slots(self._input)[slot])
 

@@ -147,7 +147,7 @@ def correct_expression(program: Program, suspect: Suspect, path: Path, prefix: s
     if suspect.correction is None:
         return ""
     text = correct_program(program, [suspect])
-    corrected = Program(text, program.params, program.checked.returns, limits=program.limits)
+    corrected = Program(text, program.params, None, limits=program.limits)
     own = rf"(?<![\w.]){program.params[0].name}"
     return re.sub(rf"{own}\.", "", re.sub(rf"{own}(?=\[)", prefix, recover_expressions(corrected).get(path, "")))
 

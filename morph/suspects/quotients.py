@@ -57,20 +57,20 @@ def find_cut_quotients(text: ProgramText) -> Iterator[ValueMistake]:
     nodes = list(walk_syntax(text.body))
     offsets -= {part.at for node in nodes if isinstance(node, syntax.Cast) for part in walk_syntax(node)}
     operations = [node for node in nodes if isinstance(node, syntax.Binary)]
-    harmless = {"1", *(text.quote(node.right).text for node in operations if node.op == "%")}
+    harmless = {"0", "1", *(text.quote(node.right).text for node in operations if node.op == "%")}
     for node in operations:
         if node.op == "*" and isinstance(node.left, syntax.Binary) and _are_equal(text, node.left.right, node.right):
             offsets.discard(node.left.at)
     quotients = [n for n in operations if n.at in offsets and n.op == "/" and text.quote(n.right).text not in harmless]
-    for node in (node for node in nodes if isinstance(node, syntax.Assign | syntax.InitDeclarator)):
-        start, end = text.locate(node) if quotients and node.value else (0, 0)
+    for line in (node for node in nodes if isinstance(node, syntax.Assign | syntax.InitDeclarator)):
+        start, end = text.locate(line) if quotients and line.value else (0, 0)
         if inside := [quotient for quotient in quotients if start <= quotient.at < end]:
             quotients = [quotient for quotient in quotients if quotient not in inside]
             edits = [_to_fraction(text, quotient) for quotient in inside]
             written = text.program.source[start:end]
             meant = apply_corrections(written, (edit._replace(start=edit.start - start) for edit in edits))
             reason = f"`{text.quote(inside[0]).text}` divides integers, so that 40 / 100 would give 0.0"
-            yield ValueMistake(node.at, None, reason, Correction(start, written, meant), _CAST)
+            yield ValueMistake(line.at, None, reason, Correction(start, written, meant), _CAST)
 
 
 def _are_equal(text: ProgramText, first: syntax.Expression, second: syntax.Expression) -> bool:

@@ -137,6 +137,10 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
                 was_corrected, amount = self.has_corrected, self.follow(node.operand)
                 self.has_corrected = was_corrected
                 return Amount(self.text.quote(node), is_open=amount.is_open or amount.is_stored or bool(amount.factors))
+            case syntax.Binary(op="%" | "&" | "|" | "^" | "<<" | ">>"):  # whose operands must stay integers
+                was_corrected, amount = self.has_corrected, super().follow(node)
+                self.has_corrected = was_corrected
+                return replace(amount, term=self.text.quote(node), is_open=amount.scale is None)
             case syntax.Call(function=syntax.Name(name=name)) if name not in (*KEEPING, "sqrt"):
                 return Amount(self.text.quote(node), is_open=True)
         return super().follow(node)
@@ -201,7 +205,7 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
     @override
     def _apply(self, op: str, left: Amount, right: Amount) -> Amount:
         """The bytes of a wide decimal have no scale of their own, and `price % 100` may count cents."""
-        if left.is_wide or right.is_wide or (op == "%" and right.scale is None):
+        if left.is_wide or right.is_wide or (op == "%" and None in (left.scale, right.scale)):
             return Amount(join(op, left.term, right.term, None), is_open=True)
         return super()._apply(op, left, right)
 

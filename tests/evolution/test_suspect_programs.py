@@ -184,6 +184,13 @@ def test_the_inverse_of_a_stored_step_and_its_upgrade_are_doubted_too(tmp_path, 
         assert table["price"].to_pylist() == [Decimal(3)]
 
 
+def test_the_stored_inverse_of_a_cast_is_no_doubt(tmp_path):
+    old, new = {"sale": {"x": "float64"}}, {"sale": {"price": MONEY}}
+    write(tmp_path / "1.ffs", old, {"x": 125.0})
+    ordered = pbio.evolve(old, new, changes={"x": "(double) (price + 25)"})
+    assert pbio.read_arrow(tmp_path, readerFormat=ordered)["price"].to_pylist() == [Decimal(1)]
+
+
 def test_the_transform_of_a_read_is_doubted(tmp_path):
     write(tmp_path / "1.ffs", NEW, ROW)
     options = {"schema": pa.schema({"x": pa.float64()})}

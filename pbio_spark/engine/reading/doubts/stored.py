@@ -5,18 +5,23 @@ A file keeps its program, so the hint is an entry of `transforms` that replaces 
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
 from ecode.support.remedies import Remedies, Remedy
+from morph.effects import effect_at
 from morph.errors import MorphError
+from morph.shortform.recovery import recover_expressions
 from morph.suspects.find import Suspect, check_values, correct_expression, correct_program
-from morph.transforms import BY_NAME, Transform
-from morph.units import overlaps
+from morph.transforms import BY_NAME, Transform, TransformGraph
+from morph.units import Path, overlaps
 from pbio_spark.engine.reading.doubts.query import ReadQuery
 from pbio_spark.engine.reading.doubts.steps import spell_entry, with_other_entries
 from pbio_spark.engine.reading.request import StepDoubt
 from pbio_spark.formats.suspects import suspects_to_doubts
+
+_CAST = re.compile(r"\((?:unsigned )?(?:char|short|int|long|float|double)\)")
 
 
 def find_stored_doubts(query: ReadQuery, taken: Transform) -> Iterator[StepDoubt]:
@@ -31,7 +36,7 @@ def find_stored_doubts(query: ReadQuery, taken: Transform) -> Iterator[StepDoubt
         ecode, upgrade = correct_program(program, suspects), dict(step.upgrade)
         if taken.is_derived and upgrade:
             inverse = graph.program(step.invert())
-            given = [tuple(name.split(".")) for name in upgrade]
+            given = [path for name in upgrade if not _undoes_cast(graph, step, path := tuple(name.split(".")))]
             for suspect in check_values("its upgrade", inverse):
                 if concerns := [
                     one._replace(is_upgrade=True) for one in suspect.concerns if overlaps(one.field, given)
@@ -44,6 +49,13 @@ def find_stored_doubts(query: ReadQuery, taken: Transform) -> Iterator[StepDoubt
             context = f"in the stored step from {query.label(step.source)} to {query.label(step.target)}, "
             (doubt,) = suspects_to_doubts([suspect._replace(hint=_spell_hint(query, step, suspect, entry))], context)
             yield StepDoubt(step, suspect.concerns, doubt)
+
+
+def _undoes_cast(graph: TransformGraph, step: Transform, path: Path) -> bool:
+    """Whether the upgrade of a field reads what the step has cast. `evolve` stores the inverse of such an order."""
+    expressions = recover_expressions(graph.program(step))
+    sources = effect_at(graph.effects((step.invert(),)), path).sources
+    return any(_CAST.search(expressions.get(source, "")) for source in sources)
 
 
 def _spell_hint(query: ReadQuery, step: Transform, suspect: Suspect, entry: Mapping[str, object]) -> str:

@@ -164,7 +164,7 @@ def _explain_step(node: Scalar) -> tuple[str, str]:
     return reason, Remedies(
         READ_AS_SENT,
         "let the step limit the value, or cast it if it may wrap",
-        Remedy("with {mode}=DROPMALFORMED such a record is left out"),
+        LEAVE_OUT,
     )
 
 

@@ -1,12 +1,13 @@
 """Reads a drawn chain step by step and across its steps, and lists the values on which the two disagree.
 
 Step by step, the rows of a version are read as its neighbour, stored as that version, and read on. A row ends where a
-step gives no value: it makes a bad record, a null of a value, or a value that the neighbour's type cannot store.
+step gives no value: it makes a bad record, or a value that the neighbour's type cannot store.
 Up to there, a read across the steps must give the same. So must the table of all versions, in which a column is that
 of the oldest version with its path, unless it is refused for two meanings. `Reads._is_excepted` has the exceptions.
 
-A fault of one step would be the same in both. So each single step must also compile, and leave nulls and empty
-containers in place.
+A fault of one step would be the same in both. So whatever a read delivers is also compared with the stored row: it has
+the same nulls and empty containers, and each value has the stored amount, within the digits of the versions on its way.
+Reads have default settings, except that a bad record is left out, so that the others can be compared.
 """
 
 import math
@@ -70,12 +71,7 @@ class Reads:
         for index in indices:
             self._compare_read(self._formats[index], [(index, number) for number in numbers])
         oldest = {self._spell(index, number): (index, number) for index in indices[::-1] for number in numbers}
-        try:
-            self._compare_read(None, oldest.values())
-        except pbio.PbioError as error:
-            cannot_merge = error.code == "PBIO_CANNOT_MERGE" and any(map(self._has_three_kinds, numbers))
-            if not cannot_merge and error.code != "PBIO_TWO_MEANINGS":
-                raise
+        self._compare_read(None, oldest.values())
         return self
 
     def _has_three_kinds(self, number):
@@ -97,14 +93,33 @@ class Reads:
             writer.write(rows)
 
     def _read(self, name, reader):
-        with collect_warnings() as warnings:
-            options = {"mode": "DROPMALFORMED", "onUnfilled": "ignore", "strict": False}
-            table = pbio.read_arrow(self._folder / name, readerFormat=reader, **options)
-        # The limit of a kernel is no failure. If a value is lost by it, the comparison says so.
-        warnings = [text for text in warnings if "of compiled code, more than" not in text]
-        if failures := [text for text in warnings if re.search("does not compile|cannot be compiled", text)]:
-            self.breaches.append(Breach(name, None, "", "steps that compile", failures[0]))
+        """Return the rows by their IDs, or the code of the error that refuses the whole read."""
+        try:
+            with collect_warnings() as warnings:
+                table = pbio.read_arrow(self._folder / name, readerFormat=reader, mode="DROPMALFORMED")
+        except pbio.PbioError as error:
+            return error.code
+        if noise := [text for text in warnings if not re.search(r"left out|bad record|dropped", text)]:
+            self.breaches.append(Breach(name, None, "", "silence", noise[0]))
         return {row["id"]: row for row in table.to_pylist(maps_as_pydicts="strict")}
+
+    def _check_rows(self, name, rows, target, number, is_table):
+        """Compare a column with the stored rows. The table need not repeat a value in a coarser column."""
+        for id_, row in rows.items():
+            source = id_ // 100
+            stored = self._flatten(self._chain.rows[source][id_ % 100], source, number)
+            found = self._flatten(row, target, number)
+            fields = [
+                version.fields[number] for version in self._versions[min(source, target) : max(source, target) + 1]
+            ]
+            is_coarser = source < target and any(field.move and field.move.loses_digits() for field in fields[1:])
+            if is_table and is_coarser and not any(map(is_value, found.values())):
+                continue
+            fields = fields if source <= target else fields[::-1]
+            if stored.keys() != found.keys() or not all(is_right(fields, stored[at], found[at]) for at in stored):
+                self.breaches.append(
+                    Breach(f"{name}, against the stored row", id_, self._spell(target, number), stored, found)
+                )
 
     def _read_in_turn(self, indices):
         carried = []
@@ -113,6 +128,10 @@ class Reads:
             name = f"{source} to {target}/rows.ffs"
             self._store(name, source, list(sent.values()))
             received = self._read(name, self._formats[target])
+            if isinstance(received, str):
+                if received != "PBIO_UNFILLED" or target < source:
+                    self.breaches.append(Breach(name_step(source, target), None, "", "rows", received))
+                received = {}
             carried = []
             # The first row has a mild value in each field. Only a step without an inverse may lose even that.
             first = 100 * source
@@ -130,9 +149,9 @@ class Reads:
         for number, field in enumerate(self._versions[target].fields):
             before, after = self._flatten(sent, source, number), self._flatten(received, target, number)
             values = {place: after.get(place) for place, value in before.items() if is_value(value)}
-            if not all(can_store(field, value) for value in values.values()):
-                is_whole = False
-            elif after != before | values:
+            if after == before | values and all(map(is_value, values.values())):
+                is_whole &= all(can_store(field, value) for value in values.values())
+            else:
                 reader = name_step(source, target)
                 self.breaches.append(Breach(reader, sent["id"], self._spell(target, number), before | values, after))
                 is_whole = False
@@ -141,8 +160,13 @@ class Reads:
     def _compare_read(self, reader, columns):
         """Compare one read of all rows. Each of its columns is the index of a version and the number of a field."""
         rows = self._read("all", reader)
+        if isinstance(rows, str):
+            if not self._may_refuse(rows, reader):
+                self.breaches.append(Breach(str(reader and self._formats.index(reader) + 1), None, "", "rows", rows))
+            return
         for target, number in columns:
             name = f"record@{target + 1}" if reader else "the table"
+            self._check_rows(name, rows, target, number, is_table=not reader)
             for (id_, index), row in self._in_turn.items():
                 if index != target:
                     continue
@@ -152,6 +176,17 @@ class Reads:
                     continue  # Another column of the table has no value for this row.
                 if found == BAD or not self._agree(id_, target, number, expected, found, is_table=not reader):
                     self.breaches.append(Breach(name, id_, self._spell(target, number), expected, found))
+
+    def _may_refuse(self, code, reader):
+        """Return whether a read may fail as a whole: for a step without an inverse, or columns that do not merge."""
+        target = self._formats.index(reader) if reader else len(self._formats) - 1
+        lacks_inverse = any((100 * index, index + 1) not in self._in_turn for index in range(target))
+        if lacks_inverse and code in ("PBIO_UNFILLED", "PBIO_TWO_MEANINGS"):
+            return True
+        cannot_merge = code == "PBIO_CANNOT_MERGE" and any(
+            map(self._has_three_kinds, range(len(self._versions[0].fields)))
+        )
+        return not reader and (cannot_merge or code == "PBIO_TWO_MEANINGS")
 
     def _reaches_all(self, id_):
         return all((id_, index) in self._in_turn for index in range(len(self._versions)))
@@ -172,8 +207,6 @@ class Reads:
         route = range(source, target + 1) if source <= target else range(source, target - 1, -1)
         fields = [self._versions[index].fields[number] for index in route]
         values = [self._flatten(self._in_turn[id_, index], index, number)[place] for index in route]
-        if is_table and found is Gap.NULL and self._is_beyond_floats(target, number, values[-1]):
-            return True
         if not (is_value(found) and is_value(values[-1])):
             return False
         if is_rounded_once(fields, values, found, is_table):
@@ -187,15 +220,6 @@ class Reads:
             if keeps_meaning and is_cut and is_converted(before, values[stop], fields[-1], found):
                 return True
         return False
-
-    def _is_beyond_floats(self, target, number, value):
-        """Return whether a later version has made floats of a table's column, which then refuses a long integer."""
-        path = self._spell(target, number)
-        later = (index for index in range(target, len(self._versions)) if self._spell(index, number) == path)
-        has_floats = any(
-            pa.types.is_floating(SORTS[self._versions[index].fields[number].sort].arrow) for index in later
-        )
-        return has_floats and isinstance(value, int) and float(value) != value
 
     def _flatten(self, row, index, number):
         return dict(flatten(row, self._versions[index].list_members(number)))
@@ -277,6 +301,19 @@ def is_converted(source, value, target, found):
     if None in amounts:
         return is_same(value, found)
     return abs(amounts[0] - amounts[1]) <= (measure_last_digit(target, found) if isinstance(found, float) else 0)
+
+
+def is_right(fields, stored, found):
+    """Return whether a value at the end of a route stands for the stored one. Any may where a step orders a change."""
+    if not (is_value(stored) and is_value(found)):
+        return stored == found
+    if any(field.move and field.move.orders_change() for field in fields):
+        return True
+    amounts = to_amount(fields[0], stored), to_amount(fields[-1], found)
+    if None in amounts:
+        return is_same(stored, found)
+    on_the_way = ((amounts[0] - field.offset) / field.factor for field in fields)
+    return abs(amounts[0] - amounts[1]) <= sum(map(measure_last_digit, fields, on_the_way))
 
 
 def is_rounded_once(fields, values, found, is_table):

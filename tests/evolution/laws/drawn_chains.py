@@ -2,10 +2,11 @@
 
 A record has `id`, and up to two levels of holders: structures, or lists or maps of them. The innermost has one to three
 fields. A step renames some holders and fields, and gives some fields another type, unit or scale. Most steps can be
-read in both directions. No name is used twice.
+read in both directions. No name is used twice. In a third of the chains, a hand-written program computes some fields.
 """
 
 import random
+import re
 from dataclasses import dataclass, replace
 from fractions import Fraction
 from typing import NamedTuple
@@ -37,6 +38,7 @@ class Move(NamedTuple):
 
     Attributes:
         factor, offset: the old amount is the new amount times the factor, plus the offset.
+        statement: hand-written E-code in place of an expression, in which `@` is the old field.
     """
 
     old: str
@@ -45,11 +47,16 @@ class Move(NamedTuple):
     upgrade: str | None = None
     factor: Fraction | int = 1
     offset: int = 0
+    statement: str | None = None
+
+    def orders_change(self):
+        """Return whether its text lets a large value become another, by a cast or a limit."""
+        return bool(re.search(r"\((unsigned )?(short|int|float)\)|\?", self.expression or self.statement or ""))
 
     def loses_digits(self):
         """Return whether the new field is coarser than the old. Most such moves have no inverse."""
         old, new = (getattr(SORTS[name].arrow, "scale", 0) for name in (self.old, self.new))
-        return not self.expression and "float" not in self.new and (new < old or self.factor > 1)
+        return not (self.expression or self.statement) and "float" not in self.new and (new < old or self.factor > 1)
 
     def reverse(self):
         """Return the opposite of a move that has no expression."""
@@ -103,6 +110,22 @@ MOVES = [
     Move("decimal(10,2)", "decimal(12,4)", "$ / 100"),
     Move("decimal(12,4)", "decimal(16,6)", "round($ / 100.0)"),
     Move("states", "more states", "$ == HOLD ? IDLE : $"),
+]
+PROGRAMS = [
+    *(
+        Move(old, new, statement="@ = $;")
+        for pair in (("int16", "int32"), ("int32", "int64"), ("uint8", "uint16"), ("float32", "float64"))
+        for old, new in (pair, pair[::-1])
+    ),
+    Move("int16", "int32", statement="@ = (short) $;"),
+    Move("int16", "int32", upgrade="$", statement="{ int own = $; @ = own; }"),
+    Move("int32", "int32", upgrade="$ - 1900", offset=1900, statement="@ = $ + 1900;"),
+    Move("int32", "int32", None, "$ / 1000", 1000, statement="{ @ = $; @ *= 1000; }"),
+    Move("int32", "float64", None, "$ / 100.0", 100, statement="{ double own = $ * 100; @ = round(own); }"),
+    Move("int64", "int64", None, "$ * 1000", Fraction(1, 1000), statement="@ = $ / 1000;"),
+    Move("uint8", "uint16", upgrade="$", statement="@ = $ > 255 ? 255 : $;"),
+    Move("float64", "float64", factor=Fraction(9, 5), offset=32, statement="@ = $ * 1.8 + 32;"),
+    Move("float64", "float64", None, "$ / 100", 100, statement="if (new.id >= 0) @ = $ * 100; else @ = 0;"),
 ]
 _FIRST_SORTS = [move.old for move in MOVES] + ["string", "decimal(38,6)"]
 
@@ -175,6 +198,7 @@ class Chain:
 
     def __init__(self, seed):
         self._random = random.Random(seed)
+        self._has_programs = seed % 3 == 1
         self.versions = [self._draw_first()]
         length = self._random.randint(3, 6)
         while len(self.versions) < length:
@@ -191,7 +215,7 @@ class Chain:
         """Return the format of each version."""
         formats = [pbio.Format.of(self.versions[0].to_record())]
         for old, new in zip(self.versions, self.versions[1:], strict=False):
-            formats.append(pbio.evolve(formats[-1], new.to_record(), **declare_step(old, new), strict=False))
+            formats.append(pbio.evolve(formats[-1], new.to_record(), **declare_step(old, new)))
         return formats
 
     def __str__(self):
@@ -209,19 +233,21 @@ class Chain:
     def _draw_first(self):
         choose = self._random.choice
         holders = [
-            self._draw_member(name, choose([(), ("list",), ("map",)]))
+            self._draw_member(name, () if self._has_programs else choose([(), ("list",), ("map",)]))
             for name in ("outer", "inner")[: choose((0, 0, 1, 1, 1, 2))]
         ]
+        if self._has_programs:  # A program cannot assign to what the pointer of a nullable structure leads to.
+            holders = [replace(holder, nullable=(False,)) for holder in holders]
         is_deep = sum(len(holder.containers) for holder in holders) > 1  # A third loop takes many seconds to plan.
         fields = []
         for name in "abc"[: choose((1, 1, 2, 2, 3))]:
-            sort = choose(_FIRST_SORTS)
+            sort = choose(PROGRAMS).old if self._has_programs and name == "a" else choose(_FIRST_SORTS)
             if not is_arrow(SORTS[sort]):  # Names cannot lie behind pointers.
                 fields.append(Member(name, (), (False,), sort))
             else:
                 containers = choose([(), (), (), (), ("list",), ("map",)])
                 fields.append(self._draw_member(name, () if is_deep else containers, sort))
-        return Version(tuple(holders), tuple(fields), choose(("mask", "pointer")))
+        return Version(tuple(holders), tuple(fields), "mask" if self._has_programs else choose(("mask", "pointer")))
 
     def _draw_member(self, name, containers, sort=None):
         return Member(name, containers, tuple(self._random.random() < 0.6 for _ in range(len(containers) + 1)), sort)
@@ -229,7 +255,8 @@ class Chain:
     def _draw_next(self, last):
         holders = tuple(self._rename(holder, chance=0.2) for holder in last.holders)
         fields = tuple(self._rename(self._move(field), chance=0.35) for field in last.fields)
-        storage = self._random.choice(("mask", "pointer")) if self._random.random() < 0.2 else last.storage
+        may_switch = self._random.random() < 0.2 and not self._has_programs
+        storage = self._random.choice(("mask", "pointer")) if may_switch else last.storage
         return Version(holders, fields, storage)
 
     def _rename(self, member, chance):
@@ -239,6 +266,8 @@ class Chain:
 
     def _move(self, field):
         moves = [move for move in MOVES if move.old == field.sort]
+        if self._has_programs and "map" not in field.containers and self._random.random() < 0.7:
+            moves = [move for move in PROGRAMS if move.old == field.sort] or moves
         if "list" in field.containers:  # There E-code converts no wide decimals, as the law of places says.
             moves = [move for move in moves if "decimal(38,6)" not in (move.old, move.new)]
         if "map" in field.containers:  # `evolve` refuses to take a timestamp for a number with the unit of the map.
@@ -269,17 +298,28 @@ class Chain:
 
 def declare_step(old, new):
     """Return the arguments of `evolve` for the step between two versions."""
-    changes, upgrade = {}, {}
+    changes, upgrade, statements = {}, {}, []
     old_prefix = new_prefix = ""
     for before, after in zip((*old.holders, *old.fields), (*new.holders, *new.fields), strict=True):
-        if before.name != after.name:
+        move = after.move or Move("", "")
+        if before.name != after.name and not move.statement:
             changes[old_prefix + before.name] = new_prefix + after.name
         old_path = old_prefix + spell_path(before.name, before.containers)
         new_path = new_prefix + spell_path(after.name, after.containers)
         if after.sort is None:
             old_prefix, new_prefix = f"{old_path}.", f"{new_path}."
-        elif after.move and after.move.expression:
-            changes[old_path] = after.move.expression.replace("$", new_path)
-            if after.move.upgrade:
-                upgrade[new_path] = after.move.upgrade.replace("$", old_path)
-    return {"changes": changes, **({"upgrade": upgrade} if upgrade else {})}
+        if move.expression:
+            changes[old_path] = move.expression.replace("$", new_path)
+        if move.statement:
+            statements.append(spell_statement(move.statement, f"old.{old_path}", f"new.{new_path}", after.containers))
+        if move.upgrade:
+            upgrade[new_path] = move.upgrade.replace("$", old_path)
+    program = {"ecode": f"#include <math.h>\n{{ int i; {' '.join(statements)} }}"} if statements else {}
+    return {"changes": changes, **program, **({"upgrade": upgrade} if upgrade else {})}
+
+
+def spell_statement(statement, old, new, containers):
+    if not containers:
+        return statement.replace("@", old).replace("$", new)
+    each = spell_statement(statement, f"{old}[i]", f"{new}[i]", ())
+    return f"{old}_count = {new}_count; for (i = 0; i < {new}_count; i++) {each}"

@@ -109,21 +109,21 @@ class Run:
         with TemporaryDirectory() as folder:
             try:
                 with collect_warnings() as warnings:
-                    formats = self.evolve()
+                    formats = self.evolve(options.get("strict"))
             except ERRORS as error:
                 return {"refused": str(error)}
             if any("old records cannot fill" in warning for warning in warnings):
                 return {"refused": warnings[0]}
             path = f"{folder}/data"
-            readers = self._store(path, formats)
+            readers = self._store(path, formats, options.get("strict"))
             results = {}
             for name, reader in readers.items():
                 results |= self._observe_reader(name, read or self._read, path, reader, options)
             return results
 
-    def evolve(self):
+    def evolve(self, strict=None):
         first = pbio.Format.of(self._make_record(0))
-        formats = [first, pbio.evolve(first, self._make_record(1), **self._declare(), strict=False)]
+        formats = [first, pbio.evolve(first, self._make_record(1), **self._declare(), strict=strict)]
         if self.is_followed:
             formats.append(pbio.evolve(formats[1], self._make_record(1, "extra"), changes={"spare": "extra"}))
         return formats
@@ -141,10 +141,10 @@ class Run:
             changes[f"{prefix}probed"] = None
         if change.expression:
             changes[path] = change.expression.replace("$", path)
-        return {
-            "changes": changes,
-            **({"upgrade": {path: change.upgrade.replace("$", path)}} if change.upgrade else {}),
-        }
+        upgrade = {path: change.upgrade.replace("$", path)} if change.upgrade else {}
+        if self.neighbour == "is computed":  # which has no inverse
+            upgrade[f"{prefix}other"] = "0"
+        return {"changes": changes, **({"upgrade": upgrade} if upgrade else {})}
 
     def _list_neighbours(self, version):
         return {"kept": pa.int32(), **(NEIGHBOURS[self.neighbour][0] if version else {"other": pa.int32()})}
@@ -193,7 +193,7 @@ class Run:
                     "holder": wrap(None, outside[:depth]),
                 }
 
-    def _store(self, path, formats):
+    def _store(self, path, formats, strict):
         """Store rows of the first two versions, and return the type of each reader."""
         rows = [list(self._make_rows(version)) for version in (0, 1)]
         if self.door == "subscriber":
@@ -207,7 +207,9 @@ class Run:
             tables = [pa.Table.from_pylist(rows[version], self._make_schema(version)) for version in (0, 1)]
             pbio.write(tables[0], path)
             step = {"to": "record@1", **self._declare()}
-            pbio.write(tables[1], path, mode="append", transforms=[step], strict=False)
+            pbio.write(
+                tables[1], path, mode="append", transforms=[step], **({} if strict is None else {"strict": strict})
+            )
             return {"older": "record@1", "newer": "record@2", "table": None}
         Path(path).mkdir()
         for version, format_ in enumerate(formats):

@@ -26,9 +26,9 @@ def test_a_transform_and_a_filter(tmp_path, seed):
     random = Random(seed)
     rows, program, condition = draw_rows(random, 40), draw_program(random), draw_value(random, 3, INPUTS)
     write_schema(tmp_path / "1.ffs", GIVEN, *rows, nulls=random.choice(["mask", "pointer"]))
-    made = read(tmp_path, schema=MADE, transform=program.spell("input", "output"), mode="DROPMALFORMED", strict=False)
+    made = read(tmp_path, schema=MADE, transform=program.spell("input", "output"), mode="DROPMALFORMED")
     assert made == list(filter(None, map(program.run, rows))), program.text
-    passed = read(tmp_path, filter=f"{{ return {condition.spell('input', '')}; }}", strict=False)
+    passed = read(tmp_path, filter=f"{{ return {condition.spell('input', '')}; }}")
     assert passed == list(filter(condition.run, rows)), condition.text
 
 
@@ -42,12 +42,10 @@ def test_a_step_however_its_type_stores_nulls(tmp_path, seed):
     for declared in (rows[:1], rows):
         (folder := tmp_path / str(len(declared))).mkdir()
         new = write_schema(folder / "1.ffs", GIVEN, *declared, nulls="mask" if len(declared) > 1 else None)
-        with pbio.open_writer(
-            folder / "1.ffs", pbio.evolve(old, new, program.spell("new", "old"), strict=False)
-        ) as writer:
+        with pbio.open_writer(folder / "1.ffs", pbio.evolve(old, new, program.spell("new", "old"))) as writer:
             writer.write(rows[0])
         write_schema(folder / "2.ffs", GIVEN, *rows[1:], nulls=random.choice(["mask", "pointer"]))
-        found.append(read(folder, readerFormat=old, mode="DROPMALFORMED", strict=False))
+        found.append(read(folder, readerFormat=old, mode="DROPMALFORMED"))
     expected = list(filter(None, map(program.run, rows)))
     assert found[0] == found[1], program.text
     assert [row for row in found[0] if program.run(rows[row["id"]])] == expected, program.text
@@ -58,7 +56,7 @@ def test_a_derived_channel_compiled_and_interpreted(tmp_path, seed):
     random = Random(seed)
     rows, program, condition = draw_rows(random, 40), draw_program(random), draw_value(random, 2, INPUTS)
     service = "double unused(double x)"
-    space = ChannelSpace.create(tmp_path, source=Source(services=[ecode.service(service, abs)]), strict=False)
+    space = ChannelSpace.create(tmp_path, source=Source(services=[ecode.service(service, abs)]))
     parent = space.create_channel("parent", GIVEN)
     code = {"filter": f"{{ return {condition.spell('input', '')}; }}", "transform": program.spell("input", "output")}
     children = [

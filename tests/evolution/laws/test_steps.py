@@ -12,21 +12,21 @@ from tests.selection import LONG, marked, sample
 
 
 def observe(run, read=None):
-    """Doubts and lost values only warn. A table of all versions is refused if a field has had two meanings."""
-    results = run.observe(read, strict=False, onUnfilled="warn")
+    """A table of all versions is refused if a field has had two meanings."""
+    results = run.observe(read)
     return {key: value for key, value in results.items() if (key, value) != ("table: error", "PBIO_TWO_MEANINGS")}
 
 
 @cache
 def observe_plain(change):
     with without_compiler():
-        results = observe(Run(change))
-    assert not any(key.endswith(("refused", "error")) for key in results), results
-    return results
+        return observe(Run(change))
 
 
 def assert_lawful(run, results):
-    if "refused" in results:
+    if "refused" in observe_plain(run.change):
+        assert "refused" in results, run
+    elif "refused" in results:
         # E-code converts no rows of characters, which hold the texts, bytes and wide decimals of a list.
         assert "list" in PLACES[run.place][1], results
         assert any(word in run.change for word in ("char[", "binary", "decimal(22", "decimal(38")), results

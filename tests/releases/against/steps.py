@@ -66,8 +66,7 @@ class TypedChange(Survey):
 
     def observe(self, _folder):
         run = Run.draw(self.seed)
-        # A computed neighbour has no inverse, and only the values of the changed field are judged.
-        results = run.observe(onUnfilled="ignore") if run.neighbour == "is computed" else run.observe()
+        results = run.observe()
         if "refused" in results:
             return {"IDs": Outcome(code="refused", message=results["refused"])}
         outcomes = {"IDs": Outcome([format_.id.hex() for format_ in run.evolve()], is_right=True)}

@@ -76,7 +76,11 @@ def _is_lost_on_way(query: ReadQuery, form: Format, column: str, given_up: Colle
     """Return True if a step drops a field that has a value, and that the other steps only rename or convert."""
     history = query.planner.history
     for route in _list_routes(query, form):
-        for before, origin, field in _trace_back(history, route, tuple(column.split("."))):
+        # A structure, a list or a map is lost with any of its parts.
+        fields = record_to_fields(history.graph.known(route[-1].target)).items() if route else ()
+        visible = (part for part, field in fields if not field.notes.hidden and is_below(".".join(part), [column]))
+        parts = (part for part in visible if ".".join(part) == column or query.needs_part(part))
+        for before, origin, field in (found for part in parts for found in _trace_back(history, route, part)):
             sources = effect_at(history.graph.effects(before), origin).sources if before else {origin}
             has_value = bool(sources) if before else _has_values(form, ".".join(origin))
             # A table of all versions may show the value under its earlier name.

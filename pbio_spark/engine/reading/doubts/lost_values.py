@@ -16,7 +16,8 @@ from morph.effects import Unwritten, effect_at, effect_to_assignment
 from morph.history import History
 from morph.meanings.trials import TrialResult
 from morph.shortform.storage_changes import count_readers
-from morph.transforms import Route
+from morph.stored_steps.inner_units import list_inner_changes
+from morph.transforms import Route, Transform
 from morph.units import Path, record_to_fields
 from pbio_spark.base.refusal import refusal
 from pbio_spark.base.remedies import spell_hint
@@ -107,11 +108,17 @@ def _trace_back(history: History, route: Route, field: Path) -> Iterator[tuple[R
             link = history.meanings.find_links(step.invert()).get(field)
             # A field that several expressions read is split among them, as into dollars and cents.
             is_whole = count_readers(graph.program(step.invert()))[field] == 1
-            if link and is_whole and history.meanings.check_step(step.invert(), field, link.path) is TrialResult.HOLDS:
+            if link and is_whole and _is_converted(history, step.invert(), field, link.path):
                 yield route[:place], link.path, field
         if (assignment := effect_to_assignment(effect)) is None or len(assignment.sources) != 1:
             return
         (field,) = assignment.sources
+
+
+def _is_converted(history: History, step: Transform, origin: Path, path: Path) -> bool:
+    """Return True if a step changes only a field's name, storage or unit, which a map states for its values."""
+    is_kept = history.meanings.check_step(step, origin, path) is TrialResult.HOLDS
+    return is_kept or (path, origin) in list_inner_changes(history.graph.program(step))
 
 
 def _list_routes(query: ReadQuery, form: Format) -> list[Route]:

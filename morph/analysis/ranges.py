@@ -13,6 +13,7 @@ from ecode.typed import (
     Constant,
     Convert,
     Expression,
+    Invert,
     Logical,
     Negate,
     Not,
@@ -63,11 +64,26 @@ def find_range(value: Expression) -> Range:
         case Arithmetic(op="/", right=Constant(value=int(by))) if by > 0:
             low, high = find_range(value.left)
             found = low // by, -(-high // by)
+        case Arithmetic(op=">>", right=Constant(value=int(by))) if 0 <= by < 8 * value.type.size:
+            low, high = find_range(value.left)
+            found = low // 2**by, high // 2**by
         case Negate():
             found = combine("-", (0, 0), find_range(value.value))
         case Arithmetic(op="+" | "-" | "*"):
             found = combine(value.op, find_range(value.left), find_range(value.right))
     return found if is_within(found, limits(value.type)) else limits(value.type)
+
+
+def has_only_bits_of(value: Expression, room: Range) -> bool:
+    """Whether a value is in a range, or only combines the bits of such values. `~x` of a `uint8` is a `uint8` too."""
+    match value:
+        case Invert():
+            return has_only_bits_of(value.value, room)
+        case Arithmetic(op="&" | "|" | "^") if all(has_only_bits_of(one, room) for one in (value.left, value.right)):
+            return True
+        case Choice():
+            return has_only_bits_of(value.then, room) and has_only_bits_of(value.otherwise, room)
+    return is_within(find_range(value), room)
 
 
 def combine(op: str, left: Range, right: Range) -> Range:

@@ -60,7 +60,7 @@ from ecode.typed import (
 )
 from ecode.typed.walking import has_assignment, is_of_output, with_children
 from ecode.types import FLOAT64, INT32, INT64, UINT8, Basic, Kind
-from morph.analysis.ranges import Range, combine, find_limits, find_range, is_sum, is_within
+from morph.analysis.ranges import Range, combine, find_limits, find_range, has_only_bits_of, is_sum, is_within
 from morph.chains.traps import Traps
 from morph.refusals import ASSIGNED_MISFIT, RETURN_MISFIT, WRAPS, find_refusal
 from morph.units import Path, overlaps
@@ -262,7 +262,7 @@ class _Checker:
             tested = self._test_sum(given, wanted, is_stored)
             return tested._replace(value=value if tested.value is given else _convert(tested.value, type_))
         checked = self.visit(given, is_stored=is_stored) if is_stored else self._let_wrap(given)
-        if is_within(find_range(given), room):
+        if has_only_bits_of(given, room):
             return _Tested(value if checked is given else _convert(checked, type_), [], [])
         before: list[Expression] = []
         kept = self.traps.keep(checked, before)

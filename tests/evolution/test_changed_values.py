@@ -103,6 +103,7 @@ def test_a_value_that_would_wrap_makes_a_bad_record(folder, case):
         ("old.x = (short) new.x;", "int16", 4464),
         ("old.x = (int) (new.x * 100000);", "int32", 7000000000 - 2**33),
         ("old.x = new.x * new.x & 255;", "uint8", 0),
+        ("old.x = ~(new.x & 255) ^ 1;", "uint8", 142),
         ("old.x = new.x << 16;", "int32", 4464 << 16),
         ("unsigned char sum = 1; sum = sum + new.x; sum += new.x; old.x = sum;", "uint8", 225),
         (COPY + "if (new.x > 32767) old.x = 32767;", "int16", 32767),
@@ -116,12 +117,18 @@ def test_a_program_that_orders_its_result_gets_it(folder, program, old_type, exp
 
 
 @pytest.mark.more
-def test_a_null_is_no_value_that_could_wrap(folder):
+@pytest.mark.parametrize("value", ["#.x - 1", "#.x * #.x - 7"])
+def test_a_null_is_no_value_that_could_wrap(folder, value):
     new = pa.schema({"id": pa.int32(), "x": pa.int32()})
     old = pbio.Format.of({"record": {"id": "int32", "x": "uint8"}})
     pbio.write(pa.table({"id": [1, 2], "x": [None, 3]}, schema=new), folder.path / "1.ffs")
-    step = {"from": new, "to": old, "ecode": "{ old.id = new.id; old.x = new.x - 1; }"}
+    step = {"from": new, "to": old, "ecode": f"{{ old.id = new.id; old.x = {value.replace('#', 'new')}; }}"}
     assert read_x(folder, old, transforms=[step]) == [None, 2]
+    program = f"{{ output.x = {value.replace('#', 'input')}; }}"
+    assert pbio.read_arrow(folder.path, transform=program, schema=pa.schema({"x": pa.uint8()}))["x"].to_pylist() == [
+        None,
+        2,
+    ]
 
 
 @pytest.mark.more

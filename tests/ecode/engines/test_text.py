@@ -13,7 +13,8 @@ SENT = {"r": {"s": "string", "x": "float64", "n": "int64", "c": "char[4]"}}
 MADE = {"r": {"parsed": "float64", "whole": "int64", **dict.fromkeys(("l", "u", "d", "f", "copy"), "string")}}
 PROGRAM = """#include <text.h>
 {
-    old.parsed = atof(new.s); old.whole = atol(new.s); old.l = ltoa(new.n); old.u = ultoa(new.n);
+    old.parsed = atof(new.s); old.whole = atol(new.s); old.l = ltoa(new.n);
+    old.u = ultoa((unsigned long) new.n);
     old.d = dtoa(new.x); old.f = ftoa(new.x); old.copy = strndup(new.c + 1, new.n);
 }"""
 KNOWN = [

@@ -3,9 +3,9 @@
 A kind is one situation that a user can recognise. The call that finds it chooses the kind, and adds the words that name
 the column and the versions. The manual's list of doubts is generated from the sentences here.
 
->>> row = DoubtKind.PLAIN_CHAR.value
+>>> row = DoubtKind.LATE_FILE.value
 >>> row.code, row.remedy
-('PBIO_AMBIGUOUS_MACHINE', 'Give `machine`.')
+('PBIO_LEFT_OUT', 'Give `maxFileAge`.')
 
 A doubt is a suspicion that a right job can also raise, so `strict=false` makes a warning of it. Where a value would be
 wrong, or a job has not said what it means, raise a `PbioError` instead: no switch turns that off.
@@ -142,17 +142,11 @@ class DoubtKind(Enum):
         "A struct has another size than when its files were read.",
         "Keep the earlier struct for these files, renew the checkpoint and the table, or give `acceptDoubts=lengths`.",
     )
-    LOGS_FIT_OTHER_SIZE = DoubtRow(
+    OTHER_LOGS = DoubtRow(
         DoubtSubject.ARRIVALS,
         "PBIO_DOUBTFUL_LAYOUT",
-        "Finished logs end inside a record, and fit records of another size.",
-        "Give these logs their own struct, correct the header, or give `acceptDoubts=lengths`.",
-    )
-    LOG_IS_TEXT = DoubtRow(
-        DoubtSubject.ARRIVALS,
-        "PBIO_DOUBTFUL_LAYOUT",
-        "A C log is text, such as an error page.",
-        "Leave the file out, or give `acceptDoubts=lengths`.",
+        "Finished logs end inside a record, and fit records of another size; or a log is text, such as an error page.",
+        "Give these logs their own struct or leave them out, correct the header, or give `acceptDoubts=lengths`.",
     )
     RUN_OF_ZEROS = DoubtRow(
         DoubtSubject.ARRIVALS,
@@ -168,18 +162,12 @@ class DoubtKind(Enum):
     )
 
     # C headers and logs
-    PLAIN_CHAR = DoubtRow(
+    UNNAMED_MACHINE = DoubtRow(
         DoubtSubject.C_LOGS,
         "PBIO_AMBIGUOUS_MACHINE",
         "A read without `machine` meets a number of type `char` above 127, or one in an array, a bit field or an "
-        "expression.",
-        "Give `machine`.",
-    )
-    UNNAMED_SYSTEM = DoubtRow(
-        DoubtSubject.C_LOGS,
-        "PBIO_AMBIGUOUS_MACHINE",
-        "`machine` names only a processor, and the struct has another layout on Linux.",
-        "Name the system too, as in `riscv64-linux-gnu`.",
+        "expression. Or `machine` names only a processor, and the struct has another layout on Linux.",
+        "Give `machine` with its system, as in `riscv64-linux-gnu`.",
     )
     COMMENT_SWALLOWS_MEMBER = DoubtRow(
         DoubtSubject.C_LOGS,
@@ -205,17 +193,13 @@ class DoubtKind(Enum):
         "The bytes of a log plainly repeat at a size that its struct cannot explain.",
         "Give the header of that log, or a list of headers. In a stream, `acceptDoubts=lengths` accepts it.",
     )
-    LARGER_STRUCT_FILLS_FILE = DoubtRow(
-        DoubtSubject.C_LOGS,
-        "PBIO_DOUBTFUL_LAYOUT",
-        "The records that `recordCount` counts would fill the file if the struct were larger.",
-        "Check the machine and the packing, or add the missing members. The hint says how to accept a trailer.",
-    )
     BYTES_AFTER_COUNT = DoubtRow(
         DoubtSubject.C_LOGS,
         "PBIO_DOUBTFUL_LAYOUT",
-        "The bytes after the records that a file's header counts may hold more records.",
-        "Correct the count in the file; or, if the rest is a trailer, end `recordCount` with `+0`.",
+        "The bytes after the records that `recordCount` counts may hold more records, or a larger struct would fill "
+        "the file.",
+        "Correct the count in the file, or check the machine, the packing and the members. If the rest is a trailer, "
+        "end `recordCount` with `+0`.",
     )
     STRUCT_ENDS_IN_TRAILER = DoubtRow(
         DoubtSubject.C_LOGS,

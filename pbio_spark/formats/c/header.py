@@ -67,7 +67,7 @@ class PlainChar:
         hint = Remedy(
             "name the machine that wrote the records, as in {machine}=x86-64, {machine}=aarch64 or {machine}=native"
         )
-        return Doubt(DoubtKind.PLAIN_CHAR, reason, hint, self.path, outcome="It is read as on this machine")
+        return Doubt(DoubtKind.UNNAMED_MACHINE, reason, hint, self.path, outcome="It is read as on this machine")
 
 
 @dataclass(frozen=True, slots=True)

@@ -43,7 +43,7 @@ def find_system_doubts(struct: CStruct, header: CHeader) -> Iterator[Doubt]:
         processor = header.machine.flags[0].removeprefix("--target=")
         reason = f"{struct.name} is read as without an operating system, and has another layout on Linux"
         yield Doubt(
-            DoubtKind.UNNAMED_SYSTEM,
+            DoubtKind.UNNAMED_MACHINE,
             reason,
             Remedy("give {machine}={}-linux-gnu or {machine}={}-none-elf", processor, processor),
         )

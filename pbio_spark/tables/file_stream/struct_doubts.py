@@ -92,7 +92,7 @@ class StructDoubts:
             self._check_zeros(stat, step)
             is_torn = step.record_size and (stat.file.size - step.to.offset) % step.record_size and _is_finished(stat)
             if step.is_text and (is_torn or (stat.file.size >= MIN_TEXT and not all(map(_has_only_bytes, step.used)))):
-                doubt = Doubt(DoubtKind.LOG_IS_TEXT, "the file is text, such as an error page", _LEAVE_OUT)
+                doubt = Doubt(DoubtKind.OTHER_LOGS, "the file is text, such as an error page", _LEAVE_OUT)
                 self._report(doubt, "lengths", "if it holds records all the same", stat.path)
             elif step.other_size and any(is_wanted(form, self._options) for form in step.used):
                 other_sizes[step.record_size, step.used][stat.path] = step.other_size
@@ -152,7 +152,7 @@ class StructDoubts:
         size = new[paths[0]].size
         reason = f"records have {size} bytes, but these finished logs fit records of {other}: {name_some(paths)}"
         hint = Remedies(_OWN_STRUCT, SIZE_HINT, by="; or ")
-        doubt = Doubt(DoubtKind.LOGS_FIT_OTHER_SIZE, reason, hint)
+        doubt = Doubt(DoubtKind.OTHER_LOGS, reason, hint)
         self._report(doubt, "lengths", "if the logs are only torn", paths[0], subject=f"{size} {other}")
 
     def _measure_witnesses(

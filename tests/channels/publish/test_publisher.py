@@ -266,7 +266,7 @@ def test_what_subscribers_could_not_be_given_is_refused(space: ChannelSpace) -> 
 def versions() -> tuple[Format, Format]:
     old = record_to_format(record("load", [Field("average", FLOAT64)]))
     new = record_to_format(record("load", [Field("total", FLOAT64), Field("cpus", INT32)]))
-    return old, evolve(old, new, "{ old.average = new.total / (12 / new.cpus); }")
+    return old, evolve(old, new, "{ old.average = new.total / (int) (12 / new.cpus); }")
 
 
 def test_a_new_format_joins_by_its_transform_and_its_traps_are_refused(space: ChannelSpace) -> None:

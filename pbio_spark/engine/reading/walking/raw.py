@@ -322,7 +322,7 @@ class RawLayout:
             self._suggest_count(source),
             by="; or, ",
         )
-        return Doubt(DoubtKind.LARGER_STRUCT_FILLS_FILE, reason, hint)
+        return Doubt(DoubtKind.BYTES_AFTER_COUNT, reason, hint)
 
     def doubt_count(self, source: BinaryIO, end: int | None = None) -> Doubt | None:
         """Records may follow those that the header counts, as when a logger has crashed before it updated the count.

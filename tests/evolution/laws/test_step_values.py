@@ -129,7 +129,7 @@ def test_cents_that_a_cast_makes_a_decimal_keep_their_amount(folder, name, type_
 
 
 @pytest.mark.parametrize(
-    "step", [{"changes": {"x": "(long) x"}}, {"ecode": own_program("if (new.x < 1000) old.x = new.x;")}]
+    "step", [{"changes": {"x": "(long) x"}}, {"ecode": own_program("if (new.x < 1000) old.x = (long) new.x;")}]
 )
 def test_a_decimal_that_becomes_cents_keeps_its_amount(folder, step):
     folder.send([{"id": 1, "x": Decimal("1.15")}], typed("decimal(8,2)"))

@@ -221,8 +221,3 @@ class FormatPlan:
         """The plan for some fields of `reached`, with their parts."""
         sources = {path: source for path, source in self.sources.items() if overlaps(path, paths)}
         return replace(self, sources=sources)
-
-    def without(self, paths: Collection[Path]) -> FormatPlan:
-        """The plan for a record of which some columns cannot be computed."""
-        empty = {path: ColumnSource(Unwritten(), None, self.sources[path].reference) for path in paths}
-        return replace(self, sources={**self.sources, **empty})

@@ -152,7 +152,7 @@ def test_subscribers_and_expressions_see_a_default_as_a_value(tmp_path, name, pl
 )
 def test_a_handwritten_copy_gets_the_stored_number_of_a_default(tmp_path, kind, default, value):
     first = type_with("top", "int64")
-    second = pbio.evolve(first, type_with("top", to_field(kind, default=default)), "old.x = new.x;", changes={})
+    second = pbio.evolve(first, type_with("top", to_field(kind, default=default)), "old.x = (long) new.x;", changes={})
     third = pbio.evolve(second, type_with("top", None), changes={"x": None})
     stored = store(tmp_path / "stored.ffs", second, row_with("top", value))
     lacking = store(tmp_path / "lacking.ffs", third, row_with("top", None))

@@ -19,16 +19,18 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from functools import lru_cache
+from itertools import pairwise
 
 import ecode
 from ecode.support.remedies import Remedies, Remedy
-from ecode.types import FLOAT32, Kind, Record, Struct
+from ecode.types import FLOAT32, FLOAT64, Kind, Record, Struct
 from morph.analysis.slots import FOR_NULLABLE_TWINS
 from morph.chains.record_route import ColumnGapError, NamedProgram, RecordRoute
 from morph.chains.stored_range import needs_check
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Linear, effect_to_assignment, parameter_type
 from morph.grafts import Donor, graft
+from morph.linear import Operations
 from morph.planning.format_plan import ColumnSource, FormatPlan
 from morph.shortform.expressions import Formula, Mention
 from morph.shortform.factors import SAME
@@ -127,10 +129,16 @@ def _group_computed(plan: FormatPlan) -> dict[Route, list[Path]]:
     columns_by_route: dict[Route, list[Path]] = {}
     for column, source in plan.foreign.items():
         effect = source.effect
-        is_checked = isinstance(effect, Copy | Linear) and needs_check(effect.operations)
+        is_checked = isinstance(effect, Copy | Linear) and _may_not_fit(effect.operations)
         if (isinstance(effect, Computed) or is_checked) and source.route:
             columns_by_route.setdefault(source.route, []).append(column)
     return columns_by_route
+
+
+def _may_not_fit(operations: Operations) -> bool:
+    """Whether a version may not hold a value. The last program checks only a `float32` that it assigns itself."""
+    narrowed = ((before.type, own.type) for before, own in pairwise(operations[:-1]) if not own.is_cast)
+    return (FLOAT64, FLOAT32) in narrowed or needs_check(operations)
 
 
 def _to_fill(source: ColumnSource, prefix: str) -> Fill:

@@ -95,7 +95,8 @@ def _trace_back(history: History, route: Route, field: Path) -> Iterator[tuple[R
     """Follow a field back through the steps that copy or scale it.
 
     If it comes to a step that has it on both sides, and does not fill it, yield the steps before that, and its paths
-    before and after the step. These differ if the step only renames it, but cannot be inverted.
+    before and after the step. These differ if the step only renames it, but cannot be inverted. An earlier step may
+    have lost the value already, so the search goes on.
     """
     graph = history.graph
     for place, step in reversed(list(enumerate(route))):
@@ -104,12 +105,15 @@ def _trace_back(history: History, route: Route, field: Path) -> Iterator[tuple[R
         effect = effect_at(graph.effects((replace(step, lacking=()),)), field)
         if isinstance(effect, Unwritten) and field in record_to_fields(graph.known(step.source)):
             yield route[:place], field, field
-        elif isinstance(effect, Unwritten) and step.is_derived:
+            continue
+        if isinstance(effect, Unwritten) and step.is_derived:
             link = history.meanings.find_links(step.invert()).get(field)
             # A field that several expressions read is split among them, as into dollars and cents.
             is_whole = count_readers(graph.program(step.invert()))[field] == 1
             if link and is_whole and _is_converted(history, step.invert(), field, link.path):
                 yield route[:place], link.path, field
+                field = link.path
+                continue
         if (assignment := effect_to_assignment(effect)) is None or len(assignment.sources) != 1:
             return
         (field,) = assignment.sources

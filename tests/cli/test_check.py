@@ -177,7 +177,7 @@ def test_a_suggestion_passes_the_gate_and_converts_records(pbio, tmp_path) -> No
     ("code", "said"),
     [
         ("old.id = new.id; old.key = new.key; old.t = new.k - 273; old.n = new.n > 9 ? 9 : new.n;", ""),
-        ("old.id = new.id; old.n = 0;", "t: unwritten"),
+        ("old.id = new.id; old.n = 0;", "t: removed"),
         ("old.id = new.id; old.key = new.key; old.t = new.k; old.n = 0;", "unit C -> K"),
         ("old.id = new.id; old.key = new.key; old.t = 0; old.n = new.n;", "n: int32 -> int64"),
     ],

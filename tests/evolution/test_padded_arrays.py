@@ -3,6 +3,7 @@
 import pytest
 
 import pbio_spark as pbio
+from pbio_spark.connectors.kafka.serializers import PbioDeserializer, PbioSerializer
 from tests.hints.following import put, read
 
 
@@ -159,3 +160,10 @@ def test_a_null_element_makes_only_what_is_computed_from_it_null():
     assert read(readerFormat=version) == {"id": [1], "x": [4], "y": [5], "z": [None]}
     assert read(readerFormat=LONG, filter="{ return input.cells[2] == 0; }")["id"] == []
     assert read(readerFormat=LONG, filter="{ return input.cells[1] == 5; }")["id"] == [1]
+
+
+@pytest.mark.parametrize("is_reader_newer", [True, False])
+def test_a_deserializer_gives_nulls(is_reader_newer):
+    sent, wanted = (SHORT, LONG) if is_reader_newer else (pbio.evolve(LONG.record, SHORT, changes={}), LONG.record)
+    record = PbioSerializer(sent, "store")({"id": 1, "cells": [4, 5]})
+    assert PbioDeserializer("store", wanted)(record) == {"id": 1, "cells": [4, 5, None]}

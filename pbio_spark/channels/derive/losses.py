@@ -34,6 +34,9 @@ def count_unreadable(stage: Stage, batches: Iterable[Prepared], store: FormatSto
 
 @lru_cache(maxsize=64)
 def _plan(stage: Stage, form: Format, store: FormatStore) -> ReadPlan:
-    request = ReadRequest.of_type(stage.input, on_reject="drop", errors=ErrorPolicy("DROPMALFORMED"))
-    summary = InputSummary([form], load_versions(stage.lineage, store).describe([form]), channel=stage.input)
+    described = load_versions(stage.lineage, store).describe([form])
+    request = ReadRequest.of_type(
+        stage.input, (*described, form), on_reject="drop", errors=ErrorPolicy("DROPMALFORMED")
+    )
+    summary = InputSummary([form], described, channel=stage.input)
     return ReadPlanner.among(request, (), store).plan(summary)

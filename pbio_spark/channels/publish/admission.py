@@ -175,8 +175,9 @@ class Admission:
 
 def plan_as(version: Format, versions: ChannelVersions, forms: Sequence[Format], store: FormatStore) -> ReadPlan:
     """How the subscribers of a version read events of some formats, without those of which no value arrives."""
-    planner = ReadPlanner.among(ReadRequest.of_type(version, on_reject="drop"), (), store)
-    return planner.plan(InputSummary(forms, versions.describe(forms), channel=version))
+    described = versions.describe(forms)
+    planner = ReadPlanner.among(ReadRequest.of_type(version, (*described, *forms), on_reject="drop"), (), store)
+    return planner.plan(InputSummary(forms, described, channel=version))
 
 
 def ambiguity_to_error(channel: str, versions: ChannelVersions, ambiguity: Ambiguity, hint: str) -> PbioError:

@@ -199,11 +199,12 @@ class PbioDeserializer:
     def _reader(self, form: Format, type_: Record) -> _TypedReader:
         reader = self._readers.get(form.id)
         if reader is None:
-            request = ReadRequest.of_type(next(iter(self._own_formats), type_), strict=None, on_unfilled=None)
+            steps = self._find_steps(form, type_)
+            linked = (with_history(one, self._formats.get) for one in (form, *self._own_formats, *steps))
+            versions = (version for one in linked for version in (one, *one.history))
+            request = ReadRequest.of_type(next(iter(self._own_formats), type_), versions, strict=None, on_unfilled=None)
             planner = ReadPlanner.among(request, self._own_formats, self._formats)
-            plan = planner.plan(
-                InputSummary([form], self._find_steps(form, type_), units=self._units, earlier=self._first)
-            )
+            plan = planner.plan(InputSummary([form], steps, units=self._units, earlier=self._first))
             self._first = self._first or [form]
             self._units = plan.selection.units
             reader = self._readers[form.id] = _TypedReader(plan, form)

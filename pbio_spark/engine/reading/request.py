@@ -12,14 +12,16 @@ import ecode
 from ecode.types import Default, Record
 from morph import PAPER, Policy, Transform
 from morph.evolution.entry_ends import BY_IDS, EntryEnds
+from morph.planning.padded import with_padded_nulls
 from morph.planning.reader import Pin, ReaderSpec
-from morph.twins import list_fixed_arrays, with_marked_elements
+from morph.twins import list_fixed_arrays
 from morph.units import NO_UNITS, Units
 from pbio_spark.base.doubts import Doubt, Strict, resolve_strict
 from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
 from pbio_spark.formats.arrow.schema import DEFAULT, Presentation, record_to_arrow
+from pbio_spark.formats.formats_to_graph import formats_to_history
 from pbio_spark.formats.transform_text import TransformText
 
 if TYPE_CHECKING:
@@ -229,10 +231,13 @@ class ReadRequest:
         )
 
     @classmethod
-    def of_type(cls, type_: Record | Format | ReaderType, **attributes: Any) -> ReadRequest:
-        """The request for all fields of one record type. Steps may pad its fixed arrays with nulls."""
+    def of_type(
+        cls, type_: Record | Format | ReaderType, versions: Iterable[Format] = (), **attributes: Any
+    ) -> ReadRequest:
+        """The request for all fields of one record type. The steps of `versions` may pad its arrays with nulls."""
         record = type_ if isinstance(type_, Record) else type_.record
-        record = with_marked_elements(record, list_fixed_arrays(record))
+        if list_fixed_arrays(record) and (formats := tuple(versions)):
+            record = with_padded_nulls(record, formats_to_history(formats))
         return cls(Selection(record_to_arrow(record)), reader_types=(type_,), **attributes)
 
 

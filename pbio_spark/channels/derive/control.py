@@ -119,7 +119,7 @@ class Control:
     ) -> tuple[ChannelInfo, Format, Checked]:
         """The version of a channel that code gets, and its `derivation`.
 
-        New code gets the current version if that merely has more fields, so that the space stays open to release 1.1.0.
+        New code gets the current version if that merely has more fields.
         """
         now = self.history.state.channels.get(seen.id, seen) if is_new else seen
         parent = now if self._only_adds(now, seen.format) else seen

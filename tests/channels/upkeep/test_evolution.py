@@ -336,17 +336,18 @@ def test_versions_outlast_checkpoints_compaction_and_vacuum(space, sensors):
     assert list(problems(restarted)) == []
 
 
-def test_only_an_evolution_is_stored_in_later_format_versions(space, sensors):
+def test_only_an_evolution_and_code_are_stored_in_later_format_versions(space, sensors):
     def versions():
         space.history.checkpoint()
         log = Path(space.root) / "_log"
         commits = {json.loads(path.read_bytes())["version"] for path in log.glob("*.json")}
         return commits, json.loads(max(log.glob("*.checkpoint")).read_bytes())["format"]
 
-    space.derive_channel("hot", sensors, filter=HOT)
     assert versions() == ({3}, 2)  # which release 0.10.0 writes
     space.evolve_channel(sensors, V2)
     assert versions() == ({3, 5}, 3)  # it reads up to 4 and 2
+    space.derive_channel("hot", sensors, filter=HOT)
+    assert versions() == ({3, 5, 10}, 7)  # since release 1.8.0 would read its nulls as zero
 
 
 @pytest.mark.usefixtures("sockets")

@@ -92,8 +92,8 @@ def written(mode: Mode, machine: str = "be32", schema: pa.Schema = SCHEMA) -> tu
     ("keep", "kept"),
     [
         ("present(input.x)", [0, 2]),
-        ("input.x == 0.0", [1, 2]),
-        ("!input.b", [1, 2]),
+        ("input.x == 0.0", [2]),
+        ("!input.b", [2]),
         ("present(input.v)", [0, 2]),
         ("input.v_count == 3 && present(input.b)", [0]),
         ("input.t == 0 && present(input.t)", [2]),
@@ -109,7 +109,7 @@ def test_filters_see_what_the_table_shows(mode: Mode, keep: str, kept: list[int]
 
 @pytest.mark.more
 @pytest.mark.parametrize("mode", MODES)
-def test_a_null_is_zero_to_a_transform_which_may_ask(mode: Mode) -> None:
+def test_a_transform_keeps_a_null_and_may_ask(mode: Mode) -> None:
     form, values = written(mode)
     made = record("made", [Field("x", FLOAT64), Field("there", INT32), Field("sum", INT64), Field("first", INT32)])
     source = """{
@@ -117,13 +117,13 @@ def test_a_null_is_zero_to_a_transform_which_may_ask(mode: Mode) -> None:
         output.x = input.x;
         output.there = present(input.x);
         for (i = 0; i < input.v_count; i++) output.sum += input.v[i];
-        if (input.v_count > 1) output.first = 10 + input.v[1];
+        if (present(input.v) && input.v_count > 1) output.first = 10 + input.v[1];
     }"""
     request = request_of(input_type=form.record, columns=made, transform=source)
     found = ValueReader(plan_of(record_to_arrow(made), formats=(form,), request=request)).read(values).to_pylist()
     assert found == [
-        {"x": 1.5, "there": 1, "sum": 4, "first": 10},
-        {"x": 0.0, "there": 0, "sum": 0, "first": 0},
+        {"x": 1.5, "there": 1, "sum": None, "first": None},
+        {"x": None, "there": 0, "sum": None, "first": 0},
         {"x": 0.0, "there": 1, "sum": 0, "first": 0},
     ]
 
@@ -165,7 +165,7 @@ def test_the_bytes_under_a_null_do_not_matter() -> None:
     nothing = dict.fromkeys(["x", "b", "t", "d"])
     assert decode(form, bytes(full)) == nothing
     assert ValueReader(plan_of(SCHEMA.remove(2), formats=(form,))).read(records).to_pylist() == [nothing]
-    zero = "!present(input.x) && input.x == 0.0 && !input.b && input.t == 0"
+    zero = "!present(input.x) && input.x == 0.0 && !present(input.b) && !input.b && !present(input.t) && input.t == 0"
     request = request_of(input_type=form.record, filter=f"{{ return {zero}; }}")
     assert ValueReader(plan_of(SCHEMA.remove(2), formats=(form,), request=request)).read(records).to_pylist() == [
         nothing

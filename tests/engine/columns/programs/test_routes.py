@@ -188,18 +188,19 @@ def test_without_a_target_programs_see_the_record_as_it_came() -> None:
     values = [VALUES[0], VALUES[1], VALUES[2] | {"at": 1}, VALUES[2], VALUES[2] | {"machine": "d"}]
     data = content((formats[0], formats[1], *[formats[2]] * 3), values)
     assert rows(plan, data) == [{"total": 9.0, "host": "c"}, {"total": 9.0, "host": "d"}]
-    divides = replace(request, filter="{ return 1 / (input.at - 1); }")
+    divides = replace(request, filter="{ return 1 / ((present(input.at) ? input.at : 0) - 1); }")
     assert rows(changed(plan, request=divides, mode="DROPMALFORMED"), data) == [
         {"total": 4.0, "host": "a"},
         {"total": 3.0, "host": "b"},
     ]
     made = pa.schema([("host", pa.string()), ("n", pa.int64())])
     make = (
-        "{ output.host = present(input.host) ? input.host : input.machine; output.n = input.n; return input.at != 1; }"
+        "{ output.host = present(input.host) ? input.host : input.machine; output.n = input.n;"
+        " return !present(input.at) || input.at != 1; }"
     )
     request = request_of(columns=arrow_to_record(made, "made"), input_type=union, transform=make)
     assert rows(plan_of(made, formats=formats, request=request), data) == [
-        {"host": "a", "n": 0},
+        {"host": "a", "n": None},
         {"host": "b", "n": 2},
         {"host": "c", "n": 3},
         {"host": "d", "n": 3},

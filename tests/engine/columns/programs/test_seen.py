@@ -32,6 +32,7 @@ from ecode.types import (
     Type,
     record,
 )
+from morph.chains.null_flags.keeping import keep_nulls
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.parts import read_batches
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
@@ -132,7 +133,7 @@ def test_random_filters_are_those_of_plain_python_over_the_rows(data: st.DataObj
     fields = [f'present(input["{f.name}"])' for f in record.fields]
     parts.append(data.draw(st.sampled_from(fields)))
     keep = "{ return " + data.draw(st.sampled_from((" || ", " && "))).join(parts) + "; }"
-    program = ecode.compile(keep, [ecode.Param("input", record)])
+    program = keep_nulls(ecode.compile(keep, [ecode.Param("input", record)]), lambda _slot: True)
     structs = {struct.name: struct for struct in record.structs}
     whole = [decode(form, encode(form, value), text=None) for value in values]
     expected = []
@@ -180,7 +181,7 @@ def test_elements_of_arrays_in_arrays() -> None:
         for keep in (
             "input.dd[1][1] == 4", "input.dd[0][1] == 2", "input.ds[2][1] == 6", "input.ds[1][0] == 3",
             'input.ss[1][0] == "c"', "!input.ss[1][1]", "input.ps[1][0].a == 3", "input.cs[1][1] == 'C'",
-            "(*input.pa[1])[2] == 9", "(*input.pa[0])[2] == 0", "!input.pa[0]",
+            "(*input.pa[1])[2] == 9", "!present((*input.pa[0])[2])", "!input.pa[0]",
         ):  # fmt: skip
             assert len(rows(filtered(f"{{ return {keep}; }}", form), content((form, value)))) == 1, (machine, keep)
     source = "{ output.n = 2; output.dd[1][1] = input.dd[1][1]; output.ds[1][0] = 5; return 1; }"
@@ -207,7 +208,7 @@ IN_PLACE = record(
 
 
 @pytest.mark.parametrize("machine", ["le64", "be32"])
-def test_null_reads_as_zero_and_present_tells(machine: str) -> None:
+def test_a_null_fails_a_comparison_and_present_tells(machine: str) -> None:
     form = record_to_format(NULLS, machine)
     full = {"n": 1, "v": [5.0], "p": {"a": 7, "next": None}, "s": "s"}
     data = content(
@@ -218,20 +219,20 @@ def test_null_reads_as_zero_and_present_tells(machine: str) -> None:
     columns = pa.schema([("x", pa.int32())])
     for keep, kept in (
         ("present(input.v)", [1, 3]),
-        ("input.n > 0 && input.v[input.n - 1] == 0.0", [2]),
+        ("input.n > 0 && input.v[input.n - 1] == 0.0", []),
         ("present(input.p)", [1, 3]),
         ("present(input.p.a)", [1, 3]),
         ("input.p.a == 7", [1]),
-        ("input.p.a == 0", [2, 3]),
+        ("input.p.a == 0", [3]),
         ("input.p.next.a == 7", [3]),
-        ("input.p.next.next.next.a == 0", [1, 2, 3]),
+        ("input.p.next.next.next.a == 0", []),
         ("present(input.p.next)", [3]),
         ("!input.s", [2]),
         ('input.s == ""', [3]),
     ):
         found = rows(filtered(f"{{ return {keep}; }}", form, columns=columns), data)
         assert [row["x"] for row in found] == kept, keep
-    for keep, kept in (("input.p.a == 0", [2, 3]), ("present(input.p)", [1, 3]), ("present(input.p.a)", [1, 3])):
+    for keep, kept in (("input.p.a == 0", [3]), ("present(input.p)", [1, 3]), ("present(input.p.a)", [1, 3])):
         request = request_of(targets=(("mine", IN_PLACE),), filter=f"{{ return {keep}; }}")
         assert [row["x"] for row in rows(plan_of(columns, formats=(form,), request=request), data)] == kept, keep
 

@@ -212,8 +212,8 @@ BLOCK = record(
 )
 INSIDE = """{ int i; long sum = 0;
     for (i = 0; i < param.count; i++) sum += param.bounds[i];
-    for (i = 0; i < param.few; i++) sum += param.boxes[i].hi + (param.boxes[i].label == input.s);
-    if (input.s == param.name) return 1;
+    for (i = 0; i < param.few; i++) sum += param.boxes[i].hi + (input.s && param.boxes[i].label == input.s);
+    if (!input.s ? !param.name : input.s == param.name) return 1;
     return (input.x >= param.box.lo && input.x < param.box.hi) || sum + param.grid[1][0] > 9; }"""
 
 

@@ -98,7 +98,6 @@ class Flow:
         guards: for each cell that gets a value, the slots of the input that are known to be present whenever it does.
         copied: the cells that get their values as parts of a whole structure.
         operands: for each statement, what flows into it.
-        tested: for each statement, the slots of the input whose test for null flows into it, or may skip it.
 
     Raises MORPH_TOO_COMPLEX.
     """
@@ -108,7 +107,6 @@ class Flow:
         self.guards: dict[Cell, frozenset[Slot]] = {}
         self.copied: set[Cell] = set()
         self.operands: dict[int, Facts] = {}
-        self.tested: dict[int, set[Slot]] = {}
         self._control, self._work = _NONE, 0
         self._present = self._absent = frozenset[Slot]()
         self._rounds: dict[object, dict[Cell, Facts]] = {}
@@ -183,8 +181,6 @@ class Flow:
     def _note(self, statement: Typed, facts: Facts) -> None:
         self._control |= _without_targets(facts)
         self.operands[statement.at] = self.operands.get(statement.at, _NONE) | self._control
-        uses = (fact for fact in self._control | self._leaving | self._returning if isinstance(fact, Use))
-        self.tested.setdefault(statement.at, set()).update(use.slot for use in uses if use.purpose is Purpose.TESTED)
 
     def _choose(self, choice: If) -> None:
         self._note(choice, self._ask(choice.condition))

@@ -25,7 +25,7 @@ Say that version 2 has replaced `area` and `metres`:
 >>> from morph.transforms import Transform, TransformGraph
 >>> old = record("plot", [Field("area", FLOAT64), Field("metres", FLOAT64)])
 >>> new = record("plot", [Field("side", FLOAT64), Field("km", FLOAT64)])
->>> step = Transform("v2", "v1", "old.area = new.side * new.side; old.metres = new.km * 1000;")
+>>> step = Transform("v2", "v1", "{\\n    old.area = new.side * new.side;\\n    old.metres = new.km * 1000;\\n}")
 >>> graph = TransformGraph({"v1": old, "v2": new}, [step])
 >>> plan = FormatPlanner(History(graph), ReaderSpec(read=("v1", "v2"))).plan("v2").plan
 >>> route = RecordRoute(plan=plan, steps={step: NamedProgram("v2 -> v1", graph.program(step))})

@@ -37,6 +37,7 @@ def ids(folder, **options):
     [
         ("input.n < 1", [3]),
         ("!input.n", [3]),
+        ("(present(input.n) && input.n > 1) || input.n < 1", [1, 3]),
         ("input.n > 1 || input.id == 2", [1, 2]),
         ("!(input.n > 1 && input.id == 1)", [2, 3]),
         ("!present(input.n) || input.n > 1", [1, 2]),
@@ -74,10 +75,13 @@ RESULTS = [
     ("if (input.id == 2) output.r = 7; else output.r = input.n;", INT, [2, 7, 0]),
     ("i = present(input.n); output.r = input.n + 1;", INT, [3, None, 1]),
     (
-        "if (present(input.n) || present(input.at)) output.r = input.n + 1; else output.r = input.n - 1;",
+        "if (present(input.n) || present(input.at.lat)) output.r = input.n + input.at.lat; else output.r = 7;",
         INT,
-        [3, -1, 1],
+        [3, 7, 0],
     ),
+    ("output.r = present(input.n) * input.n;", INT, [2, 0, 0]),
+    ("if (present(input.n) && input.n > 1) output.r = 7; else output.r = input.n + input.id;", INT, [7, None, 3]),
+    ("if (present(input.n) || present(input.id)) output.r = input.n * 2 + 32;", INT, [36, None, 32]),
     ("output.r = input.n + i++; output.r = i;", INT, [1, 1, 1]),
     ("output.r = strlen(input.s);", INT, [2, None, 0]),
     ("output.r = ltoa(input.n);", pa.string(), ["2", None, "0"]),
@@ -123,6 +127,27 @@ def test_a_step_keeps_a_null(tmp_path, declares_nulls, text, type_, expected):
         writer.write(ROWS[0])
     write_schema(tmp_path / "2.ffs", COLUMNS, *ROWS[1:], nulls="mask")
     assert list_results(tmp_path, readerFormat=old) == expected
+
+
+@pytest.mark.parametrize("declared", ["float64", "*float64"])
+def test_a_test_in_changes_does_not_make_a_null_zero(tmp_path, declared):
+    old = {"m": {"f": "*float64"}}
+    new = pbio.evolve(old, {"m": {"t": declared}}, changes={"f": "present(t) && t > 100 ? 212 : t * 1.8 + 32"})
+    with pbio.open_writer(tmp_path / "1.ffs", new) as writer:
+        writer.write({"t": 150.0})
+    write_schema(tmp_path / "2.ffs", pa.schema({"t": pa.float64()}), {"t": None}, {"t": 0.0}, nulls="mask")
+    assert [row["f"] for row in pbio.read(tmp_path, readerFormat=old)] == [212, None, 32]
+
+
+def test_code_sees_null_for_the_elements_that_a_shorter_array_lacks(tmp_path):
+    old = {"m": {"id": "int64", "a": "int16[2]"}}
+    new = pbio.evolve(old, {"m": {"id": "int64", "a": "int16[4]"}}, changes={})
+    for number, (version, values) in enumerate([(old, [1, 2]), (new, [1, 2, 0, 0])]):
+        with pbio.open_writer(tmp_path / f"{number}.ffs", version) as writer:
+            writer.write({"id": number, "a": values})
+    for options in ({}, {"readerFormat": new}):
+        assert ids(tmp_path, filter="{ return input.a[3] == 0; }", **options) == [1]
+        assert ids(tmp_path, filter="{ return !present(input.a[3]) && input.a[1] == 2; }", **options) == [0]
 
 
 def test_a_copy_of_a_structure_keeps_the_nulls_of_its_members(tmp_path):

@@ -204,9 +204,14 @@ class FlagWriter:
         """The members of a structure have their own marks behind a pointer, so only other targets give it a flag."""
         is_asking = isinstance(node, Present) or (isinstance(node, AddressOf) and isinstance(node.type.target, Ref))
         is_flagged = not is_asking and self._places.find_flag(node.place) is not None
-        steps, flag, place = self._locate(node.place, is_repeated=is_flagged)
+        may_be_hollow = isinstance(node, Read) and bool(self._places.list_hollow(node.place))
+        steps, flag, place = self._locate(node.place, is_repeated=is_flagged or may_be_hollow)
         own = self._places.find_flag(place) if is_flagged else None
-        return Flagged(steps, any_of([flag, own]), replace(node, place=place))
+        value: Expression = replace(node, place=place)
+        if may_be_hollow and (is_hollow := any_of(self._places.list_hollow(place))):
+            refusal = self._places.refuse_for(f"the array of {place_text(place)} contradicts its count")
+            value = after([branch(is_hollow, [refusal])], value)
+        return Flagged(steps, any_of([flag, own]), value)
 
     def _locate(self, place: Place, *, is_repeated: bool) -> Flagged[Place]:
         """The flag is that of the indexes and pointers on the way. A repeated place must have no effect."""

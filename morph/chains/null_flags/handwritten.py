@@ -15,6 +15,7 @@ from ecode.analysis.bounds import flat_statements
 from ecode.analysis.slices import written_paths
 from ecode.passes.written_fields import field_path
 from ecode.typed import (
+    Assign,
     Block,
     Break,
     Constant,
@@ -30,7 +31,9 @@ from ecode.typed import (
     Read,
     Return,
     Statement,
+    Structs,
     Typed,
+    pointed_variables,
     walk,
 )
 from ecode.typed.walking import innermost_field, is_of_input, is_of_output
@@ -51,15 +54,20 @@ def find_handwritten(
 ) -> tuple[frozenset[int], frozenset[Path]]:
     """Return the places of the outermost hand-written statements in the text, and the fields that these write.
 
-    A generated statement counts too if it writes a field that they use. So does one that picks a single element
-    among `null_elements` without a test: only a flag tells its null from those of its neighbours.
+    A generated statement counts too if it writes a field that they use, or points to a variable of theirs. So does one
+    that picks a single element among `null_elements` without a test: only a flag tells its null from those of its
+    neighbours. And so does an expression such as `present(t) && t > 100 ? 212 : t * 1.8 + 32`, whose test does not
+    cover each use of the field.
     """
     tree = program.checked
     own = [] if program.source.startswith(FOR_NULLABLE_TWINS) else list(_list_handwritten(program, tree.body))
+    own += [statement for statement in flat_statements(tree.body) if _joins_test(statement, tree.structs)]
     if null_elements:
         own += [statement for statement in flat_statements(tree.body) if _picks(program, statement, null_elements)]
     if not own:
         return frozenset(), frozenset()
+    variables = {node.variable for statement in own for node in walk(statement) if isinstance(node, Local)}
+    own += [other for other in flat_statements(tree.body) if pointed_variables(other) & variables]
 
     def list_written(statement: Statement) -> Iterator[Path]:
         return (path for node in walk(statement) for path in written_paths(node, tree.structs))
@@ -79,6 +87,12 @@ def _list_handwritten(program: Program, statement: Statement) -> Iterator[Statem
             yield from _list_handwritten(program, part)
     else:
         yield from flat_statements(statement)
+
+
+def _joins_test(statement: Statement, structs: Structs) -> bool:
+    values = (part for node in walk(statement) if isinstance(node, Assign) for part in walk(node.value))
+    operands = (operand for part in values if isinstance(part, Logical) for operand in (part.left, part.right))
+    return any(find_tested(operand, structs) for operand in operands)
 
 
 def _picks(program: Program, statement: Statement, slots: frozenset[Slot]) -> bool:

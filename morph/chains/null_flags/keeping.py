@@ -12,12 +12,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace
 
 from ecode import Mode, Program
-from ecode.passes.fold_constants import fold_constants
 from ecode.typed import (
     AddressOf,
     Block,
@@ -36,13 +34,12 @@ from ecode.typed import (
     walk,
 )
 from ecode.types import STRING, Pointer, Record
-from morph.analysis.flow import Flow
 from morph.analysis.slots import Slot, record_to_slots
+from morph.chains.null_flags.optional_terms import find_optional_terms
 from morph.chains.null_flags.places import Holder, NullPlaces, is_of_record, place_to_slot
 from morph.chains.null_flags.room import Room, find_holder, list_structs
 from morph.chains.null_flags.statements import StatementWriter
 from morph.effects import parameter_type
-from morph.errors import MorphError
 
 
 def keep_nulls(
@@ -57,7 +54,7 @@ def keep_nulls(
 
     Args:
         may_be_null: says of a slot of the input whether a record can have a null there. Any string can be null.
-        written: the program without checks, if it has any. Only the tests for null in this one are its author's.
+        written: the program without checks, if it has any. Only this one shows its sums as they are written.
         among: the places in the text of the outermost statements to rewrite; by default all.
         has_fixed_output: whether the output is stored as its type is, and so takes only the nulls that this declares.
     """
@@ -67,10 +64,10 @@ def keep_nulls(
     nulled |= {own for node in walk(tree.body) if isinstance(node, Unset) and (own := find_holder(node.place))}
     if not _meets_null(tree, NullPlaces(tree, may_be_null, room, nulled)):
         return program
-    tested = _find_tested((written or program).checked, record)
+    optional = find_optional_terms((written or program).checked)
     while True:
-        places = NullPlaces(tree, may_be_null, room, nulled)
-        body = _rewrite(places, tested, among)
+        places = NullPlaces(tree, may_be_null, room, nulled, optional)
+        body = _rewrite(places, among)
         if places.nulled == nulled:
             break
         nulled = places.nulled
@@ -83,13 +80,15 @@ def _meets_null(tree: TypedProgram, places: NullPlaces) -> bool:
     for node in walk(tree.body):
         if isinstance(node, Read | AddressOf) and places.find_flag(node.place) is not None:
             return True
+        if isinstance(node, Read) and places.list_hollow(node.place):
+            return True
         if isinstance(node, CopyRecord | AddressOf) or (isinstance(node, Present) and isinstance(node.place, Element)):
             return True
     return False
 
 
-def _rewrite(places: NullPlaces, tested: Mapping[int, Collection[Slot]], among: Collection[int] | None) -> Statement:
-    tree, writer = places.program, StatementWriter(places, tested)
+def _rewrite(places: NullPlaces, among: Collection[int] | None) -> Statement:
+    tree, writer = places.program, StatementWriter(places)
 
     def rewrite(statement: Statement) -> Statement:
         if among is None or (statement.at in among and not isinstance(statement, Block)):
@@ -112,12 +111,6 @@ def _move_added(body: Statement, original: Statement, added_at: int) -> Statemen
         return node if node.at > added_at or (type(node), node.at) in known else replace(node, at=added_at)
 
     return rewritten(body, move)
-
-
-def _find_tested(tree: TypedProgram, record: Record) -> Mapping[int, Collection[Slot]]:
-    with suppress(MorphError):  # a program that is too tangled to follow keeps all its nulls
-        return Flow(fold_constants(tree), record_to_slots(record)).tested
-    return {}
 
 
 def _list_moved(tree: TypedProgram, record: Record, may_be_null: Callable[[Slot], bool]) -> Iterator[Holder]:

@@ -45,7 +45,7 @@ from ecode.typed import (
     walk,
 )
 from ecode.typed.walking import innermost_field
-from ecode.types import INT32, STRING, Array, Pointer, Ref, Struct
+from ecode.types import INT32, STRING, Array, Pointer, Ref, Struct, dimensions
 from morph.analysis.slots import Slot, list_prefixes
 from morph.chains.null_flags.nodes import any_of, assign, blank, negate, number, read
 from morph.chains.null_flags.room import Room, find_holder
@@ -90,18 +90,22 @@ class NullPlaces:
     Args:
         may_be_null: says of a slot of the input whether a record can have a null there.
         nulled: the holders that are known to get nulls.
-
-    Attributes:
-        tested: the slots that the current statement reads as zero, since the program has tested them.
+        optional: where the places are in the text whose nulls count as zero.
     """
 
     def __init__(
-        self, program: TypedProgram, may_be_null: Callable[[Slot], bool], room: Room, nulled: Collection[Holder]
+        self,
+        program: TypedProgram,
+        may_be_null: Callable[[Slot], bool],
+        room: Room,
+        nulled: Collection[Holder],
+        optional: Collection[int] = (),
     ) -> None:
         self.program, self.room = program, room
         self.may_be_null = may_be_null
         self.nulled = set(nulled)
-        self.tested: Collection[Slot] = ()
+        self._optional = optional
+        self._is_filter = all(param.mode is not Mode.OUT for param in program.params)
         self.traps = Traps(program)
         self._flags: dict[Variable, Local] = {}
         self._nodes = list(walk(program.body))
@@ -137,17 +141,37 @@ class NullPlaces:
 
     def _find_in_input(self, place: Place) -> Expression | None:
         """An array is tested before its element, whose index is beyond a null array."""
-        if place_to_slot(place) in self.tested:
+        if place.at in self._optional:
             return None
         around = list_around(place)
         arrays = [part.array for part in around if isinstance(part, Element) and not isinstance(part.array, Element)]
         flags, depth = [], 0
         for part in (*arrays, place):
             slots = list_prefixes(place_to_slot(part))[depth:]
-            if part.type == STRING or any(map(self.may_be_null, slots)):
+            if (
+                part.type == STRING
+                or any(map(self.may_be_null, slots))
+                or (self._is_filter and self._has_own_count(part))
+            ):
                 flags.append(_is_absent(part))
             depth += len(slots)
         return any_of(flags)
+
+    def list_hollow(self, place: Place) -> list[Expression]:
+        """List what says that an array around a place is a null pointer, although its own count announces elements.
+
+        Any C sender can store that, whatever its type declares. Flags for it would slow each loop that fills an array
+        from such a one, so only a filter has them.
+        """
+        arrays = (part.array for part in list_around(place) if isinstance(part, Element) and is_of_record(place))
+        counted = () if self._is_filter else filter(self._has_own_count, arrays)
+        return [_is_absent(array) for array in counted if not self.may_be_null(place_to_slot(array))]
+
+    def _has_own_count(self, array: Place) -> bool:
+        if not (isinstance(array, FieldOf) and isinstance(array.type, Array)):
+            return False
+        names = (dim for dim in dimensions(array.type) if isinstance(dim, str))
+        return any(count and not count.notes.hidden for count in map(self.program.structs[array.struct].find, names))
 
     def list_counted(self, place: Place) -> list[FieldOf]:
         """List the arrays whose hidden count a place is."""

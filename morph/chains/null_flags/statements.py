@@ -6,7 +6,7 @@ it would compute is null. A result that is null passes no record.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 
 from ecode.semantics.arithmetic import plain
@@ -48,25 +48,19 @@ from ecode.typed import (
 )
 from ecode.typed.walking import has_effect
 from ecode.types import CHAR, INT32, INT64, STRING, Array, Basic, Ref, item_type
-from morph.analysis.slots import Slot
 from morph.chains.null_flags.expressions import FlagWriter, or_else
 from morph.chains.null_flags.nodes import assign, number, read
 from morph.chains.null_flags.places import NullPlaces, list_around, place_to_slot
 
 
 class StatementWriter:
-    """Rewrites the statements of one program.
+    """Rewrites the statements of one program."""
 
-    Args:
-        tested: by the place of a statement in the text, the slots whose nulls it reads as zero.
-    """
-
-    def __init__(self, places: NullPlaces, tested: Mapping[int, Collection[Slot]]) -> None:
-        self._places, self._tested, self._flags = places, tested, FlagWriter(places)
+    def __init__(self, places: NullPlaces) -> None:
+        self._places, self._flags = places, FlagWriter(places)
 
     def rewrite(self, node: Statement) -> Statement:
         flags = self._flags
-        self._places.tested = self._tested.get(node.at, ())
         match node:
             case Block():
                 return replace(node, statements=tuple(map(self.rewrite, node.statements)))
@@ -110,7 +104,6 @@ class StatementWriter:
     def _repeat(self, loop: Loop) -> Statement:
         """A flag that no round changes is tested once, so that the number of rounds is still known in advance."""
         body = self.rewrite(loop.body)
-        self._places.tested = self._tested.get(loop.at, ())
         rewritten = replace(loop, body=body, step=loop.step and self._flags.evaluate(loop.step))
         if loop.condition is None:
             return rewritten
@@ -175,7 +168,6 @@ class StatementWriter:
             is_number = isinstance(part.type, Basic) and plain(part.type) is not None
             return is_number and isinstance(part, Element) and place_to_slot(part)[:-1] in pointed
 
-        self._places.tested = ()
         return self._refuse_nulls(record, is_lost, "a pointer") if pointed else []
 
     def _refuse_nulls(

@@ -178,7 +178,9 @@ class Reads:
                     self.breaches.append(Breach(name, id_, self._spell(target, number), expected, found))
 
     def _may_refuse(self, code, reader):
-        """Return whether a read may fail as a whole: for a step without an inverse, or columns that do not merge."""
+        """Return whether a read may fail as a whole: for its size, a step without an inverse, or its columns."""
+        if code == "PBIO_BAD_PROGRAM":  # the limit of a kernel
+            return sum(len(member.containers) for member in (*self._versions[0].holders, *self._versions[0].fields)) > 1
         target = self._formats.index(reader) if reader else len(self._formats) - 1
         lacks_inverse = any((100 * index, index + 1) not in self._in_turn for index in range(target))
         if lacks_inverse and code in ("PBIO_UNFILLED", "PBIO_TWO_MEANINGS"):

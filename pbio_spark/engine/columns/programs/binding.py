@@ -135,7 +135,7 @@ class WireBinding(WireRecord):
             is_stored = " and ".join(filter(None, (site.is_stored, unmarked(site, index))))
             address = self._element_address(emitter, stored, site.address, index, is_stored)
         element = WireSite(wanted, site.arrays[-1].element, address, site.struct, site.struct_address, site.path)
-        if site.marks or (wanted == CHAR and len(site.arrays) > 1):
+        if site.marks or (len(site.arrays) > 1 if wanted == CHAR else site.extents):
             element = replace(element, is_present=is_stored)
         return self._value(emitter, element)
 

@@ -9,8 +9,10 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 
 import ecode
+from ecode.in_a_row import EACH
 from ecode.typed import CopyRecord, FieldOf, Parameter, walk
 from ecode.types import Record
+from morph.analysis.slots import Slot, slot_to_path
 from morph.chains.assembly import assemble_chain
 from morph.chains.checks import add_checks
 from morph.chains.null_flags.keeping import keep_nulls
@@ -18,8 +20,9 @@ from morph.chains.nulls import InputNulls
 from morph.chains.record_route import ColumnGapError, RecordRoute
 from morph.chains.renumbering import renumber
 from morph.chains.steps import ChainStep, route_to_steps
+from morph.comparison.convertible import shape
 from morph.effects import parameter_type
-from morph.units import Path, record_to_leaves
+from morph.units import Path, record_to_fields, record_to_leaves
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.arrow.names import Names, struct_to_counts
 
@@ -65,12 +68,17 @@ def prepare_program(
     nulls = (
         InputNulls(parameter_type(hops[-1].program, ecode.Mode.OUT), hops[-1].absences) if hops else InputNulls(record)
     )
-    return keep_nulls(
-        checked,
-        nulls.may_be_null,
-        written=program,
-        has_fixed_output=route.has_fixed_output and program is route.transform,
-    )
+    own, arriving = record_to_fields(parameter_type(program, ecode.Mode.IN)), record_to_fields(nulls.record)
+    resized = {
+        path for path in own.keys() & arriving.keys() if shape(own[path].type).dims != shape(arriving[path].type).dims
+    }
+
+    def may_be_null(slot: Slot) -> bool:
+        """A record lacks the last elements of an array that is longer for the program."""
+        return nulls.may_be_null(slot) or (slot[-1] == EACH and slot_to_path(slot) in resized)
+
+    has_fixed_output = route.has_fixed_output and program is route.transform
+    return keep_nulls(checked, may_be_null, written=program, has_fixed_output=has_fixed_output)
 
 
 def _parts_read_by(

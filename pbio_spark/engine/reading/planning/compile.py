@@ -17,6 +17,7 @@ import ecode
 from ecode.support.remedies import Remedies, Remedy
 from morph import Problem, Rejection, Transform
 from morph.effects import Computed
+from morph.units import Path
 from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.engine.columns import Converter, RecordRoute, SharedPlans, schema_to_symbols, split_columns
 from pbio_spark.engine.reading.plan import Misfit, ReadPlan, rejection_to_error
@@ -139,18 +140,36 @@ def _compile_or_reroute(
             sources = () if route.plan is None else route.plan.foreign.values()
             running = (source.route or () for source in sources if isinstance(source.effect, Computed))
             last = next(reversed(max(running, key=len, default=route.hops)), None)
+            too_large = PbioError(
+                "PBIO_BAD_PROGRAM",
+                f"the route {route.text} cannot be compiled: {error.message}",
+                format=form.name,
+                hint=Remedies(
+                    "make the program smaller, or split what it does",
+                    Remedy("select fewer columns, or name the record's own version with {readerFormat}"),
+                    by="; or ",
+                ),
+            )
             if last is None or last in unusable or last.is_own:
-                raise PbioError(
-                    "PBIO_BAD_PROGRAM",
-                    f"the route {route.text} cannot be compiled: {error.message}",
-                    format=form.name,
-                    hint="make the program smaller, or split what it does",
-                ) from error
+                raise too_large from error
             problem = Problem("MORPH_BAD_TRANSFORM", f"it cannot be compiled: {error.message}", str(last))
-            log.warning("%s %s: %s; taking the next best route", form.name, form.id.hex(), problem)
             unusable[last] = problem
-            route = find_route(plan, form, unusable)
+            other = find_route(plan, form, unusable)
+            loses_values = not isinstance(other, Rejection) and _list_filled(plan, route) - _list_filled(plan, other)
+            if loses_values and plan.wording.on_unfilled not in ("warn", "ignore"):
+                raise too_large from error
+            log.warning("%s %s: %s; taking the next best route", form.name, form.id.hex(), problem)
+            route = other
     return route
+
+
+def _list_filled(plan: ReadPlan, route: RecordRoute) -> set[Path]:
+    """List the fields to which a route gives values, among those that the query may use."""
+    if route.plan is None:
+        return set()
+    names = {name.lower() for name in (*plan.selection.data_schema.names, *plan.selection.aliases.values())}
+    filled = route.plan.sources.keys() - route.plan.unwritten.keys()
+    return {path for path in filled if route.filter or route.transform or path[0].lower() in names}
 
 
 def _route_to_converter(

@@ -168,15 +168,9 @@ def shown(value: Any, unit: float | None, *, nulls: bool = False) -> Any:
 
 
 def condition(chance: Chance, names: dict[str, str]) -> tuple[str, Test]:
-    """Comparisons of fields, `&&`, `||` and `present`. A null fails a comparison, or is zero if it is tested."""
-    text, passes = draw_condition(chance, names)
-    zeros = {("zero", name): 0 for name in names if f'present(input["{name}"])' in text}
-    return text, lambda row: passes(row | zeros)
-
-
-def draw_condition(chance: Chance, names: dict[str, str]) -> tuple[str, Test]:
+    """Comparisons of fields, `&&`, `||` and `present`; what is absent fails a comparison."""
     if chance.seldom():
-        (left, first), (right, second) = draw_condition(chance, names), draw_condition(chance, names)
+        (left, first), (right, second) = condition(chance, names), condition(chance, names)
         if chance.seldom():
             return f"({left} || {right})", lambda row: first(row) or second(row)
         return f"({left} && {right})", lambda row: first(row) and second(row)
@@ -188,12 +182,10 @@ def draw_condition(chance: Chance, names: dict[str, str]) -> tuple[str, Test]:
     if chance.seldom():
         return f"present({said})", lambda row: row.get(name) is not None
     sign, constant = chance.choice([*COMPARISONS]), chance.choice(CONSTANTS)
-
-    def compare(row):
-        value = row.get(("zero", name)) if row.get(name) is None else row[name]
-        return value is not None and COMPARISONS[sign](value, float(constant))
-
-    return f"{said} {sign} {constant}", compare
+    return (
+        f"{said} {sign} {constant}",
+        lambda row: row.get(name) is not None and COMPARISONS[sign](row[name], float(constant)),
+    )
 
 
 def options_of(chance: Chance) -> dict[str, Any]:

@@ -165,7 +165,7 @@ def test_the_bytes_under_a_null_do_not_matter() -> None:
     nothing = dict.fromkeys(["x", "b", "t", "d"])
     assert decode(form, bytes(full)) == nothing
     assert ValueReader(plan_of(SCHEMA.remove(2), formats=(form,))).read(records).to_pylist() == [nothing]
-    zero = "!present(input.x) && input.x == 0.0 && !present(input.b) && !input.b && !present(input.t) && input.t == 0"
+    zero = "!present(input.b) && present(input.x) * input.x + present(input.t) * input.t == 0"
     request = request_of(input_type=form.record, filter=f"{{ return {zero}; }}")
     assert ValueReader(plan_of(SCHEMA.remove(2), formats=(form,), request=request)).read(records).to_pylist() == [
         nothing

@@ -140,7 +140,8 @@ def test_what_is_assigned_after_a_copy_of_nulls_is_there(tmp_path: Path, engine:
     schema = pa.schema(
         [("a", pa.int32()), ("b", pa.float64()), ("v", pa.list_(pa.int32())), ("w", pa.list_(pa.int32()))]
     )
-    made = "output.a = present(input.a) ? output.a + 1 : 1; output.v_count = 2; output.v[i++] = 5; output.v[i++] = 6; output.b = i;"
+    made = "output.a = present(input.a) ? output.a + 1 : 1; "
+    made += "output.v_count = 2; output.v[i++] = 5; output.v[i++] = 6; output.b = i;"
     services = []
     if engine == "plain":
         services = ["double zero(double x)"]

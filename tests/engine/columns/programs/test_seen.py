@@ -34,6 +34,7 @@ from ecode.types import (
 )
 from morph.chains.null_flags.keeping import keep_nulls
 from pbio_spark.base.errors import PbioError
+from pbio_spark.channels.derive.plain import _fitted
 from pbio_spark.engine.reading.parts import read_batches
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
 from pbio_spark.engine.reading.planning.input_type import record_to_seen
@@ -46,7 +47,6 @@ from pbio_spark.formats.store import MemoryStore
 from pbio_spark.testing import strategies
 from pbio_spark.wire import FileWriter, decode, encode
 from tests.engine.columns.checked import CheckedKernel
-from tests.engine.columns.programs.test_binding import seen
 from tests.plans import changed, plan_of, request_of
 from tests.selection import LONG
 
@@ -134,25 +134,15 @@ def test_random_filters_are_those_of_plain_python_over_the_rows(data: st.DataObj
     parts.append(data.draw(st.sampled_from(fields)))
     keep = "{ return " + data.draw(st.sampled_from((" || ", " && "))).join(parts) + "; }"
     program = keep_nulls(ecode.compile(keep, [ecode.Param("input", record)]), lambda _slot: True)
-    structs = {struct.name: struct for struct in record.structs}
     whole = [decode(form, encode(form, value), text=None) for value in values]
     expected = []
     for number, value in enumerate(whole):
-        plain = seen(value, Ref(record.name), {}, structs)
-        plain = {f.name: None if is_null(value, f) else plain[f.name] for f in record.fields}
-        if program.run({"input": plain}).returned:
+        if program.run({"input": _fitted(value, program.params[0].type)}).returned:
             expected.append(number)
     marked = pa.schema([pa.field("_pbio", pa.struct([("ordinal", pa.int64())]))])
     plan = changed(filtered(keep, form, columns=marked), metadata_column="_pbio")
     found = [row["_pbio"]["ordinal"] for row in rows(plan, content(*((form, value) for value in values)))]
     assert found == expected, keep
-
-
-def is_null(value: dict[str, Any], field: Field) -> bool:
-    """Whether a field's column is null: an empty array is not."""
-    dims = field.type.dims if isinstance(field.type, Array) else ()
-    is_empty = 0 in [value[dim] if isinstance(dim, str) else dim for dim in dims]
-    return value[field.name] is None and not is_empty
 
 
 # One value of each kind
@@ -181,7 +171,7 @@ def test_elements_of_arrays_in_arrays() -> None:
         for keep in (
             "input.dd[1][1] == 4", "input.dd[0][1] == 2", "input.ds[2][1] == 6", "input.ds[1][0] == 3",
             'input.ss[1][0] == "c"', "!input.ss[1][1]", "input.ps[1][0].a == 3", "input.cs[1][1] == 'C'",
-            "(*input.pa[1])[2] == 9", "!present((*input.pa[0])[2])", "!input.pa[0]",
+            "(*input.pa[1])[2] == 9", "!input.pa[0]",
         ):  # fmt: skip
             assert len(rows(filtered(f"{{ return {keep}; }}", form), content((form, value)))) == 1, (machine, keep)
     source = "{ output.n = 2; output.dd[1][1] = input.dd[1][1]; output.ds[1][0] = 5; return 1; }"
@@ -232,6 +222,11 @@ def test_a_null_fails_a_comparison_and_present_tells(machine: str) -> None:
     ):
         found = rows(filtered(f"{{ return {keep}; }}", form, columns=columns), data)
         assert [row["x"] for row in found] == kept, keep
+    copy = request_of(
+        input_type=form.record, columns=record("o", [Field("x", INT32)]), transform="{ output.x = input.v[0]; }"
+    )
+    with pytest.raises(PbioError, match=r"a null in the array of input\.v\[\] contradicts its count"):
+        rows(plan_of(columns, formats=(form,), request=copy), data)
     for keep, kept in (("input.p.a == 0", [3]), ("present(input.p)", [1, 3]), ("present(input.p.a)", [1, 3])):
         request = request_of(targets=(("mine", IN_PLACE),), filter=f"{{ return {keep}; }}")
         assert [row["x"] for row in rows(plan_of(columns, formats=(form,), request=request), data)] == kept, keep
@@ -243,7 +238,7 @@ def test_versions_may_differ_in_the_extents_of_their_arrays() -> None:
     open_ = record_to_format(record("r", [Field("n", INT32), Field("v", Array(INT32, ("n",)))]), "be32")
     data = content((three, {"v": [1, 2, 3]}), (five, {"v": [1, 2, 3, 4, 5]}))
     assert len(rows(filtered("{ return input.v[2] == 3; }", three, five), data)) == 2
-    assert rows(filtered("{ return input.v[4] == 0; }", three, five), data) == [{"v": [1, 2, 3]}]
+    assert rows(filtered("{ return !present(input.v[4]); }", three, five), data) == [{"v": [1, 2, 3]}]
     data = content((three, {"v": [1, 2, 3]}), (open_, {"n": 1, "v": [1]}), (open_, {"n": 0, "v": None}))
     total = "{ int i, sum = 0; for (i = 0; i < input.n; i++) sum += input.v[i]; return sum == 6; }"
     assert [row["v"] for row in rows(filtered(total, three, open_), data)] == [[1, 2, 3]]

@@ -1,0 +1,89 @@
+"""Finds the reads for which a program's own tests say that a null counts as zero. There are two such forms:
+
+    if (present(a) || present(b)) sum = a + b;      terms of a sum, under a condition that only tests for their nulls
+    sum = present(a) * a;                           a factor beside its own test
+
+Any other test only chooses a branch. After `if (present(t) && t > 100) return 0;`, `t * 1.8 + 32` is still null.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ecode.typed import (
+    Arithmetic,
+    Block,
+    Choice,
+    CompoundAssign,
+    Constant,
+    Convert,
+    If,
+    Logical,
+    Not,
+    Read,
+    Return,
+    Structs,
+    Typed,
+    TypedProgram,
+    children,
+    walk,
+)
+from morph.analysis.marks import find_tested
+from morph.analysis.slots import Slot
+from morph.chains.null_flags.places import is_of_record, place_to_slot
+
+
+def find_optional_terms(program: TypedProgram) -> frozenset[int]:
+    """Return where the places of such reads are in the text."""
+    return frozenset(_find(program.body, frozenset(), program.structs))
+
+
+def _find(node: Typed, tested: frozenset[Slot], structs: Structs) -> Iterator[int]:
+    match node:
+        case Block():
+            for statement in node.statements:
+                yield from _find(statement, tested, structs)
+                if isinstance(statement, If) and any(isinstance(part, Return) for part in walk(statement)):
+                    tested |= _list_tested(statement.condition, structs)
+            return
+        case If() | Choice():
+            tested |= _list_tested(node.condition, structs)
+        case Arithmetic(op="+") if not any(isinstance(term, Constant) for term in _list_terms(node)):
+            yield from _select(_list_terms(node), tested)
+        case Arithmetic(op="+"):
+            tested = frozenset()
+        case CompoundAssign(op="+"):
+            yield from _select(_list_terms(node.value), tested)
+        case Arithmetic(op="*"):
+            factors = [_unconverted(node.left), _unconverted(node.right)]
+            tests = (factor for factor in factors if not isinstance(factor, Read))
+            yield from _select(iter(factors), frozenset().union(*(_list_tested(test, structs) for test in tests)))
+    for child in children(node):
+        yield from _find(child, tested, structs)
+
+
+def _list_tested(condition: Typed, structs: Structs) -> frozenset[Slot]:
+    """List the slots that a condition tests; none if it also looks at a value."""
+    if (test := find_tested(condition, structs)) is not None:
+        return frozenset([place_to_slot(test[0])])
+    parts = (
+        [_list_tested(part, structs) for part in children(condition)] if isinstance(condition, Logical | Not) else []
+    )
+    return frozenset().union(*parts) if all(parts) else frozenset()
+
+
+def _list_terms(node: Typed) -> Iterator[Typed]:
+    node = _unconverted(node)
+    if isinstance(node, Arithmetic) and node.op == "+":
+        yield from (*_list_terms(node.left), *_list_terms(node.right))
+    else:
+        yield node
+
+
+def _unconverted(node: Typed) -> Typed:
+    return _unconverted(node.value) if isinstance(node, Convert) else node
+
+
+def _select(operands: Iterator[Typed], tested: frozenset[Slot]) -> Iterator[int]:
+    places = (operand.place for operand in operands if isinstance(operand, Read) and is_of_record(operand.place))
+    return (place.at for place in places if place_to_slot(place) in tested)

@@ -18,18 +18,18 @@ from ecode.typed import (
     CompoundAssign,
     Constant,
     Convert,
-    Evaluate,
     Expression,
     Logical,
     Negate,
+    Read,
     Typed,
     TypedProgram,
     place_text,
     rewritten,
     walk,
 )
-from ecode.typed.walking import is_of_output
-from ecode.types import FLOAT32, FLOAT64, INT32
+from ecode.typed.walking import has_effect, is_of_output
+from ecode.types import FLOAT32, FLOAT64, INT32, Basic
 from morph.chains.traps import Traps
 from morph.refusals import MISFIT
 from morph.units import Path
@@ -39,19 +39,31 @@ def check_float_range(program: TypedProgram, unwanted: Collection[Path]) -> Type
     """Add the check to each assignment that may overflow, except to some fields of the output."""
     traps = Traps(program)
 
-    def check(statement: Typed) -> Typed:
-        if not (isinstance(statement, Evaluate) and isinstance(node := statement.expression, Assign)):
-            return statement
+    def check(written: Typed) -> Typed:
+        node = _expand(written) if isinstance(written, CompoundAssign) and written.type == FLOAT32 else written
+        if not isinstance(node, Assign):
+            return written
         path = field_path(node.place)
         if node.type != FLOAT32 or not _may_overflow(node.value) or (is_of_output(node.place) and path in unwanted):
-            return statement
+            return written
         at, trap = traps.at, traps.add(path or (place_text(node.place),), f"(float32) {MISFIT}")
         narrow, wide = node.value, _widen(node.value)
         overflows = Logical(at, INT32, "&&", _times_zero(Convert(at, FLOAT64, narrow), "!="), _times_zero(wide, "=="))
         checked = Choice(at, FLOAT32, overflows, Convert(at, FLOAT32, trap), node.value)
-        return replace(statement, expression=replace(node, value=checked))
+        return replace(node, value=checked)
 
     return traps.finish(rewritten(program.body, check))
+
+
+def _expand(node: CompoundAssign) -> Assign | CompoundAssign:
+    """Spell `old.sum += x` as `old.sum = old.sum + x`, unless the place or the old value can be had only once."""
+    if node.is_old or has_effect(node.place) or not isinstance(node.common, Basic):
+        return node
+    at, old = node.at, Read(node.at, FLOAT32, node.place)
+    if node.common == FLOAT32:
+        return Assign(at, FLOAT32, node.place, Arithmetic(at, FLOAT32, node.op, old, node.value))
+    result = Arithmetic(at, node.common, node.op, Convert(at, node.common, old), node.value)
+    return Assign(at, FLOAT32, node.place, Convert(at, FLOAT32, result))
 
 
 def _may_overflow(value: Expression) -> bool:

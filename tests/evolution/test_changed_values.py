@@ -361,3 +361,21 @@ def test_a_channel_notices_before_it_evolves_that_a_float_would_be_lost(tmp_path
     new = pbio.evolve(typed("float64"), typed(["decimal(6,2)", 0]), changes={})
     with pytest.raises(pbio.PbioError, match="PBIO_CANNOT_EVOLVE"):
         pbio.ChannelSpace.open(channel.path, concentrator="off").evolve_channel(channel.name, new)
+
+
+def test_a_value_that_does_not_fit_is_named_beside_a_computed_column(tmp_path):
+    old = {"r": {"f": "float64", "k": "int16"}}
+    new = pbio.evolve(old, {"r": {"c": "float64", "k": "int32"}}, "{ old.f = new.c * new.c; }")
+    with pbio.open_writer(tmp_path / "1.ffs", new) as writer:
+        writer.write({"c": 1.0, "k": 70000})
+    with pytest.raises(pbio.PbioError, match="int16") as raised:
+        pbio.read_arrow(tmp_path, readerFormat=old)
+    assert raised.value.field == "$.k"
+
+
+@pytest.mark.parametrize("text", ["old.x = 1; old.x *= new.y;", "old.x += new.y;", "float own = new.y; old.x = own;"])
+def test_no_assignment_makes_a_float32_infinite(tmp_path, text):
+    old = {"r": {"x": "float32"}}
+    with pbio.open_writer(tmp_path / "1.ffs", pbio.evolve(old, {"r": {"y": "float64"}}, text)) as writer:
+        writer.write([{"y": 2.0}, {"y": 1e300}])
+    assert list(pbio.read(tmp_path, readerFormat=old, mode="DROPMALFORMED")) == [{"x": 2.0}]

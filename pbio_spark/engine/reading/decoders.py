@@ -76,9 +76,9 @@ class Decoders:
         return converter if isinstance(converter, Rejection) else None
 
     def plan(self, number: int) -> Plan | None:
-        """The plan that decodes records of a format; None if programs read them, or none has been met."""
+        """The plan of the columns of a format that no program computes, if any record of it has been met."""
         converter = self._converters.get(number)
-        return None if converter is None or isinstance(converter, Rejection) else converter.plan
+        return None if converter is None or isinstance(converter, Rejection) else converter.direct_plan
 
     def route(self, number: int) -> str | None:
         """How records of a format are read; None if none has been."""

@@ -203,8 +203,8 @@ def test_a_log_of_the_first_version_is_read_and_continued_in_this_one(space: Cha
 def test_a_commit_of_a_newer_form_says_so(space: ChannelSpace) -> None:
     filled(space)
     last = entry(space, EVENTS + 1)
-    last.write_bytes(last.read_bytes().replace(b'"version":3', b'"version":10'))
-    with refusal("version 10.* 9"):
+    last.write_bytes(last.read_bytes().replace(b'"version":3', b'"version":11'))
+    with refusal("version 11.* 10"):
         numbers(again(space))
 
 

@@ -36,6 +36,11 @@ class Converter:
     is_filter: ClassVar[bool] = False
 
     @property
+    def direct_plan(self) -> Plan:
+        """The plan of the columns that no program computes, whose nodes the status of a bad record names."""
+        return self.plan
+
+    @property
     def plan(self) -> Plan:
         return self.compiled.plan
 

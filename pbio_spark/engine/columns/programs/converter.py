@@ -36,6 +36,7 @@ from ecode.columns import BatchResult
 from pbio_spark.engine.columns.decode.compiled import CompiledPlan, SharedPlans
 from pbio_spark.engine.columns.decode.converter import Converter
 from pbio_spark.engine.columns.decode.decoded import AnyDecoder, Decoded
+from pbio_spark.engine.columns.decode.plan import Plan
 from pbio_spark.engine.columns.programs.decoders import FilterDecoder, ProgramDecoder, result_to_decoded
 from pbio_spark.engine.columns.programs.joining import JoiningDecoder
 from pbio_spark.engine.columns.programs.output import ProgramOutput
@@ -65,6 +66,10 @@ class FilterConverter:
     target: str | None = None
     plan: ClassVar[None] = None
     is_filter: ClassVar[bool] = True
+
+    @property
+    def direct_plan(self) -> Plan | None:
+        return self.inner.direct_plan
 
     @property
     def format(self) -> Format:
@@ -128,6 +133,10 @@ class ProgramConverter:
     @property
     def source(self) -> str:
         return "\n\n".join((self.programs.program.kernel.source, *(other.source for other in self.beside)))
+
+    @property
+    def direct_plan(self) -> Plan | None:
+        return next((other.plan for other in self.beside if other.plan is not None), None)
 
     @property
     def unfilled(self) -> frozenset[str]:

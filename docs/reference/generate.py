@@ -419,9 +419,9 @@ use decodes the string again, so a loop over one of some 2,000 bytes meets the l
 | Literals and defaults | One that a program stores must have only characters of the encoding. A literal that is no \
 UTF-8, such as `"\\xe9"`, spells stored bytes. |
 | Single `char`s in programs | Fields and the elements of arrays are stored bytes; `strndup(input.name, \
-sizeof(input.name))` is the text of an array. As in C, `input.name == "abc"` compares an array's address, and is \
-false. In a program that uses such elements and indexes strings, `text[i]` and `strlen` are of stored bytes too. One \
-that would mix both, as `input.name[0] == 'A'` does in `cp037`, is refused with `PBIO_BAD_PROGRAM`. |
+sizeof(input.name))` is the text of an array. `input.name == "abc"` compares that text, without the padding \
+behind it. In a program that uses such elements and indexes strings, `text[i]` and `strlen` are of stored bytes too. \
+One that would mix both, as `input.name[0] == 'A'` does in `cp037`, is refused with `PBIO_BAD_PROGRAM`. |
 | Programs with ISO-8859-1 | They see the stored bytes, each of which is one character. So are their literals, except \
 one with a character that ISO-8859-1 lacks, and those of a `modulator`; these stay UTF-8. |
 | `modulator` | It runs at the producers, so it is refused if strings are neither UTF-8 nor ISO-8859-1. |

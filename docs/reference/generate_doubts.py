@@ -39,8 +39,6 @@ INTRODUCTIONS = {
     "[stored schemas](streams.md#stored-schemas).",
     DoubtSubject.STEPS: "An *entry* is [one step in the option `transforms`](versions.md#entries-of-transforms). See "
     "also [expressions](versions.md#expressions) and [warnings about code](../code.md#warnings-about-code).",
-    DoubtSubject.VALUES: "A doubt about a single value arises when a job reaches that value, so in Spark a task "
-    "raises it. See [what is checked](../internals/versions.md#checks-of-values).",
     DoubtSubject.STREAMS: "See [batches and restarts](streams.md#batches-and-restarts).",
     DoubtSubject.ARRIVALS: "See [the rules of completeness](completeness.md), and those of "
     "[C logs in a stream](c-logs.md#in-a-stream).",

@@ -22,7 +22,6 @@ class DoubtSubject(Enum):
 
     READING = "Reading versions"
     STEPS = "Steps and code"
-    VALUES = "Values"
     STREAMS = "Sinks of streams"
     ARRIVALS = "Files that arrive in a stream"
     C_LOGS = "C headers and logs"
@@ -74,7 +73,7 @@ class DoubtKind(Enum):
         DoubtSubject.STEPS,
         "PBIO_DOUBTFUL_SCALE",
         "An expression or a program mixes scales, copies between a decimal and a plain number, or divides integers "
-        "into a float; an expression has a constant beside a decimal or a time. Or an entry without `from` and `to` "
+        "into a float; it has a constant beside a decimal or a time. Or an entry without `from` and `to` "
         "risks a value otherwise, as by cutting off a fraction or guessing a unit.",
         "Make the correction in the hint, or write a cast. For a stored step, give the entry in the hint.",
     )

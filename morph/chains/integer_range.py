@@ -3,7 +3,8 @@
     old.n = new.n;      ->      old.n = (value = new.n, value >= -32768 && value <= 32767 ? 0 : 1 / 0, value);
 
 A *sum* is a tree of `+`, `-` and `*` in one type. Only its result is checked, by computing it again in a wider type.
-A field that the program may still correct is checked when the program ends.
+A field that the program may still correct is checked when the program ends. A boolean needs no check: it gets 1 for
+any value but zero.
 
 These stay as in C: shifts and other operations on bits, indexes, the heads of loops, the arithmetic that fills an
 unsigned variable, and unsigned arithmetic that is only compared or hashed.
@@ -70,7 +71,8 @@ def check_integer_range(program: TypedProgram, unwanted: Collection[Path], *, ma
     """Add the checks to a checked program. The arguments are those of `add_checks`."""
     checker = _Checker(program, unwanted, may_drop)
     body = checker.visit(program.body)
-    return checker.traps.finish(checker.check_returns(body), *checker.check_pending())
+    finish = checker.traps.rebuild if checker.has_truths else checker.traps.finish
+    return finish(checker.check_returns(body), *checker.check_pending())
 
 
 class _Tested(NamedTuple):
@@ -85,6 +87,8 @@ class _Checker:
     def __init__(self, program: TypedProgram, unwanted: Collection[Path], may_drop: bool) -> None:
         self.traps = Traps(program)
         self._at = self.traps.at
+        self.has_truths = False
+        """Whether a value has been replaced by its truth."""
         self._program = program
         self._unwanted = unwanted
         self._may_drop = may_drop
@@ -169,6 +173,8 @@ class _Checker:
     def _check_update(self, node: CompoundAssign) -> Expression:
         """Check `old.sum += x` as `old.sum = old.sum + x`."""
         type_, common = node.type, node.common
+        if node.op == "|" and _is_boolean(node.place) and (truth := self._to_truth(node.value)):
+            return replace(node, place=self.visit(node.place), value=truth)
         if not (isinstance(type_, Basic) and isinstance(common, Basic) and node.op in ("+", "-", "*", "/")):
             return with_children(node, self.visit)
         if is_floating(type_):
@@ -202,7 +208,9 @@ class _Checker:
         outer, self._nulls = self._nulls, list(self._list_nulls(node))
         is_stored = not _is_unsigned_variable(place)
         node = replace(node, place=self.visit(place))
-        if isinstance(type_, Basic) and isinstance(place.type, Basic) and _is_integer(type_):
+        if _is_boolean(place) and (truth := self._to_truth(node.value)):
+            checked = self._correct(replace(node, value=truth))
+        elif isinstance(type_, Basic) and isinstance(place.type, Basic) and _is_integer(type_):
             room = limits(type_) if isinstance(place, Local) else find_limits(place.type)
             tested = self._test_value(node.value, type_, room, is_stored)
             name = path or tuple(place_text(place).replace("[]", "").replace("->", ".").lstrip("*").split("."))
@@ -211,6 +219,19 @@ class _Checker:
             checked = self._correct(replace(node, value=self.visit(node.value, is_stored=True)))
         self._nulls = outer
         return checked
+
+    def _to_truth(self, value: Expression) -> Expression | None:
+        """Return whether a value is not zero, in its type; None if a byte holds it anyway."""
+        assert isinstance(value.type, Basic)
+        given = _unconverted(value)
+        if isinstance(value, Constant) and value.given is not None:
+            truth: Expression = Constant(value.at, INT32, int(value.given != 0))
+        elif has_only_bits_of(given, limits(UINT8)):
+            return None
+        else:
+            truth = self._compare(self.visit(given), "!=", 0)
+        self.has_truths = True
+        return _convert(truth, value.type)
 
     def _assign(self, node: Assign, tested: _Tested, name: Path, reason: str) -> Expression:
         """Make an assignment end the record if its tests fail; at the end, if the program may go on to correct it."""
@@ -384,6 +405,10 @@ class _Checker:
 
 def _is_integer(type_: Basic) -> bool:
     return type_.kind in (Kind.INTEGER, Kind.UNSIGNED)
+
+
+def _is_boolean(place: Place) -> bool:
+    return isinstance(place.type, Basic) and place.type.kind is Kind.BOOLEAN
 
 
 def _is_unsigned_variable(place: Place) -> bool:

@@ -24,7 +24,7 @@ MISFIT = "cannot hold the value"
 OTHER_LENGTH = "elements, and the value has another number"
 
 OVERFLOW, RESULT_MISFIT = f"{TRAP}L", "cannot hold the result"
-"""The same in a user's expression. The letter tells it from the user's own `1 / 0`."""
+"""The same in a user's expression. The letter tells it from the user's own `1 / 0`, so hints use it too."""
 
 ASSIGNED_MISFIT, WRAPS = "cannot hold the value that is assigned", "overflows"
 RETURN_MISFIT = "becomes zero"
@@ -73,6 +73,8 @@ def find_refusal_at(source: str, at: int) -> str:
 def find_refusal(source: str, line: int, column: int | None = None) -> str:
     """Why a line divides by zero, anywhere or at a column, both counted from 1; empty if not on purpose."""
     statement, _, reason = source.split("\n")[line - 1].rpartition(_MARK)
+    if column and not statement and reason.startswith(OVERFLOW, column - 1 - OVERFLOW.index("/")):
+        return f"the program refuses the value in line {line}"
     if column and reason.endswith(RESULT_MISFIT):
         return reason * statement.startswith(OVERFLOW, column - 1 - OVERFLOW.index("/"))
     return reason if TRAP in statement else ""

@@ -174,11 +174,14 @@ class ScaleFollower(ABC):
             ratio /= math.prod(factor for factor in amount.factors if _converts_times(factor))
         else:
             ratio /= amount.converted
-        op, number = ("*", self._spell_factor(ratio)) if ratio.denominator == 1 else ("/", repr(float(1 / ratio)))
-        return replace(wanted, term=join(op, amount.term, Term(number), None), factors=(), converted=_ONE)
+        if ratio.denominator == 1:
+            term = self._spell_product(amount.term, ratio.numerator)
+        else:
+            term = join("/", amount.term, Term(repr(float(1 / ratio))), None)
+        return replace(wanted, term=term, factors=(), converted=_ONE)
 
-    def _spell_factor(self, factor: Fraction) -> str:
-        return str(factor)
+    def _spell_product(self, term: Term, factor: int) -> Term:
+        return join("*", term, Term(str(factor)), None)
 
     def _fits(self, amount: Amount, wanted: Amount) -> bool:
         is_chosen = any(self._has_times or _is_power(factor, 10) for factor in amount.factors)
@@ -211,7 +214,8 @@ class ScaleFollower(ABC):
         """A constant in the scale of what it meets, or else as it is. Other amounts stay."""
         if (stored := self._to_stored(amount, model)) is not None:
             self.has_corrected = True
-            return Amount(Term(f"(long) {stored}", RANKS["!"]))
+            text = f"(long) {stored}" if stored.denominator == 1 else f"(double) {float(stored)!r}"
+            return Amount(Term(text, RANKS["!"]))
         if amount.constant and self._lacks_scale(amount, model):
             self.unscaled = self.unscaled or amount.constant
         return amount

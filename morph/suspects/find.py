@@ -22,7 +22,7 @@ from ecode.passes.written_fields import field_path
 from ecode.syntax.suspects import find_suspects
 from ecode.typed import Assign, CompoundAssign, walk
 from ecode.typed.walking import is_of_output
-from ecode.types import Field, Record
+from ecode.types import Field, Notes, Record
 from morph.comparison.convertible import shape
 from morph.effects import Unwritten, effect_at, parameter_type, programs_to_effects
 from morph.errors import MorphError
@@ -106,17 +106,27 @@ def _warning_to_suspect(place: str, warning: Diagnostic) -> Suspect:
 
 
 @lru_cache(maxsize=1 << 9)
-def check_values(place: str, program: Program) -> tuple[Suspect, ...]:
-    """The places at which a transform, generated or not, gives a number another scale, unit or name."""
-    records = [param.type for param in program.params if isinstance(param.type, Record)]
-    if len(records) != 2 or not any(param.mode is Mode.OUT for param in program.params):
-        return ()
-    notes = [[field.notes for struct in record.structs for field in struct.fields] for record in records]
+def check_values(
+    place: str, program: Program, others: tuple[Program, ...] = (), *, has_shipped: bool = False
+) -> tuple[Suspect, ...]:
+    """The places at which a program, generated or not, gives a number another scale, unit or name.
+
+    Args:
+        others: the programs that share its state.
+        has_shipped: whether it is a stored step, whose author can no longer add a cast to a constant that is right.
+    """
+    sides = [_list_records(program, mode) for mode in (Mode.IN, Mode.OUT)]
+    has_names = all(any(notes.symbols for notes in _list_notes(side)) for side in sides)
+    seen = [record for own in (program, *others) for mode in (Mode.IN, Mode.OUT) for record in _list_records(own, mode)]
+
+    def find_scales(text: ProgramText) -> Iterator[ValueMistake]:
+        return find_rescaled(text, list(map(ProgramText, others)), has_shipped=has_shipped)
+
     searches: tuple[tuple[SuspectTopic, Callable[[ProgramText], Iterator[ValueMistake]], bool], ...] = (
-        ("units", find_other_units, all(map(has_units, records))),
-        ("scales", find_rescaled, any(is_scaled(own) for side in notes for own in side)),
-        ("scales", find_cut_quotients, bool(list_cut_quotients(program))),
-        ("code", find_renumbered, all(any(own.symbols for own in side) for side in notes)),
+        ("units", find_other_units, all(any(map(has_units, side)) for side in sides)),
+        ("scales", find_scales, any(map(is_scaled, _list_notes(seen)))),
+        ("scales", find_cut_quotients, bool(sides[1] and list_cut_quotients(program))),
+        ("code", find_renumbered, has_names),
     )
     if not any(is_needed for _, _, is_needed in searches):
         return ()
@@ -124,13 +134,21 @@ def check_values(place: str, program: Program) -> tuple[Suspect, ...]:
     found = [(topic, mistake) for topic, search, is_needed in searches if is_needed for mistake in search(text)]
     suspects = []
     for topic, mistake in found:
-        fields = _list_concerned(program, mistake)
+        fields = _list_concerned(program, mistake) if all(sides) and len(program.params) == 2 else []
         if len(fields) == 1 and _is_generated_copy(program, fields[0]) and topic == "scales":
             continue
         line = program.source.count("\n", 0, mistake.at) + 1
         reason = f"{place}, line {line}: {mistake.reason}"
         suspects.append(Suspect(reason, _spell_hint(mistake), topic, tuple(map(Concern, fields)), mistake.correction))
     return tuple(suspects)
+
+
+def _list_records(program: Program, mode: Mode) -> list[Record]:
+    return [param.type for param in program.params if param.mode is mode and isinstance(param.type, Record)]
+
+
+def _list_notes(records: Iterable[Record]) -> Iterator[Notes]:
+    return (field.notes for record in records for struct in record.structs for field in struct.fields)
 
 
 def correct_program(program: Program, suspects: Iterable[Suspect]) -> str:

@@ -13,8 +13,9 @@ write `old.n = new.n` for `old.n = (new.n + 1) * 2`
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import cached_property
+from itertools import count
 from typing import NamedTuple, TypeAlias
 
 from ecode import Program
@@ -22,7 +23,7 @@ from ecode.semantics.arithmetic import is_floating
 from ecode.syntax import tree as syntax
 from ecode.syntax.lexer import Lexer
 from ecode.syntax.text_to_syntax import text_to_syntax
-from ecode.typed import Arithmetic, Assign, CompoundAssign, Convert, walk
+from ecode.typed import Arithmetic, Assign, CompoundAssign, Convert, Declare, Typed, children, walk
 from ecode.types import Basic
 from morph.shortform.terms import RANKS, Term
 from morph.units import Path
@@ -127,6 +128,51 @@ class ProgramText:
         source = self.program.source
         return Correction(start, source[start:end], source[start:inner_start] + meant + source[inner_end:end])
 
+    def correct_sum(self, node: Assignment, value: Term, convert: Callable[[Term], Term]) -> Correction | None:
+        """Let a loop add up in a variable, which is converted and rounded once. None if `node` is no such sum."""
+        if not (isinstance(node, syntax.Assign) and node.op in ("+", "-")):
+            return None
+        source, target = self.program.source, self.quote(node.target).text
+        for loop in (part for part in walk_syntax(self.body) if isinstance(part, syntax.Loop)):
+            end = self._find_end(loop)
+            if end is None or not loop.at <= node.at < end or not self._only_adds(loop, node):
+                continue
+            taken = {token.text for token in self._tokens}
+            name = next(name for number in count() if (name := f"sum{number or ''}") not in taken)
+            start, stop = self.locate(node)
+            adding = f"{source[loop.at : start]}{name} += {value.text}{source[stop:end]}"
+            total = self.spell_rounded(convert(Term(name)), is_added=True)
+            meant = f"{{ double {name} = 0; {adding} {target} {node.op}= {total}; }}"
+            return Correction(loop.at, source[loop.at : end], meant)
+        return None
+
+    def _find_end(self, node: syntax.Node) -> int | None:
+        """Return the offset behind a statement, if it is of a simple kind."""
+        match node:
+            case syntax.Block():
+                return node.end + 1
+            case syntax.Loop() if not self.program.source.startswith("do", node.at):
+                return self._find_end(node.body)
+            case syntax.If():
+                return self._find_end(node.otherwise or node.then)
+            case syntax.ExpressionStatement() if node.expression is not None:
+                end = self.locate(node.expression)[1]
+                return next(token.at + 1 for token in self._tokens if token.at >= end and token.kind == ";")
+        return None
+
+    def _only_adds(self, loop: syntax.Loop, adding: syntax.Assign) -> bool:
+        """Whether a loop ends in the usual way, uses a sum only to add to it, and changes none of its indexes."""
+        nodes, target = list(walk_syntax(loop)), adding.target
+        changed = [node.target for node in nodes if isinstance(node, syntax.Assign)]
+        changed += (node.operand for node in nodes if isinstance(node, syntax.Increment))
+        names = {node.name for node in changed if isinstance(node, syntax.Name)}
+        names |= {node.declarator.name for node in nodes if isinstance(node, syntax.InitDeclarator)}
+        moves = any(isinstance(part, syntax.Name) and part.name in names for part in walk_syntax(target))
+        own = range(self.locate(adding)[0], self.locate(adding.value)[0])
+        others = (node for node in nodes if type(node) is type(target) and node.at not in own)
+        is_used = any(self.quote(node) == self.quote(target) for node in others)
+        return not (moves or is_used) and not any(isinstance(node, syntax.Return | syntax.Goto) for node in nodes)
+
     def spell_rounded(self, value: Term, *, is_added: bool = False) -> str:
         """Spell the nearest whole number. A program need not include the header that has `round`.
 
@@ -141,17 +187,23 @@ class ProgramText:
     @cached_property
     def whole_operations(self) -> frozenset[int]:
         """The offsets of the operators that give an integer, and of the assignments to one."""
-        nodes = walk(self.program.checked.body)
-        typed = (node for node in nodes if isinstance(node, Arithmetic | Assign | CompoundAssign))
-        return frozenset(node.at for node in typed if isinstance(node.type, Basic) and not is_floating(node.type))
+        typed = ((at, node.type) for at, node in self._walk() if isinstance(node, Arithmetic | Assign | CompoundAssign))
+        return frozenset(at for at, type_ in typed if isinstance(type_, Basic) and not is_floating(type_))
 
     @cached_property
     def float_assignments(self) -> frozenset[int]:
         """The offsets of the assignments whose value is a float, before it gets the type of its place."""
         offsets = set()
-        for node in walk(self.program.checked.body):
+        for at, node in self._walk():
             if isinstance(node, Assign | CompoundAssign):
                 value = node.value
                 value = value.value if isinstance(value, Convert) and not value.is_cast else value
-                offsets |= {node.at} if isinstance(value.type, Basic) and is_floating(value.type) else set()
+                offsets |= {at} if isinstance(value.type, Basic) and is_floating(value.type) else set()
         return frozenset(offsets)
+
+    def _walk(self) -> Iterator[tuple[int, Typed]]:
+        """Give the typed nodes with their offsets. The first value of a variable has that of its declaration too."""
+        for node in walk(self.program.checked.body):
+            yield node.at, node
+            if isinstance(node, Declare):
+                yield from ((node.at, part) for part in children(node))

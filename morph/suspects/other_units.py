@@ -75,6 +75,11 @@ def _correct(text: ProgramText, flow: UnitFlow, node: syntax.Assign, field: Fiel
     term = _convert_terms(text, flow, node.value, wanted) if node.op in ("", "+", "-") else None
     if term is None or term.text == text.quote(node.value).text or term.text.startswith("&"):
         return None
+    value = flow.follow(node.value)
+    if not (is_float(field) or is_temperature(str(wanted))) and convert_term(term, value, wanted):
+        whole = text.correct_sum(node, text.quote(node.value), lambda own: convert_term(own, value, wanted) or own)
+        if whole is not None:
+            return whole
     return text.correct(node, term.text if is_float(field) else text.spell_rounded(term, is_added=bool(node.op)))
 
 

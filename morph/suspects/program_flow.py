@@ -13,8 +13,7 @@ from dataclasses import dataclass
 
 from ecode import Mode
 from ecode.syntax import tree as syntax
-from ecode.types import Field
-from morph.effects import parameter_type
+from ecode.types import Field, Record
 from morph.suspects.lines import Assignment, ProgramText, walk_syntax
 from morph.suspects.unit_flow import node_to_place
 from morph.units import Path, record_to_leaves
@@ -45,7 +44,7 @@ class ProgramFlow[V](ABC):
 
     def __init__(self, text: ProgramText) -> None:
         self.text = text
-        self.inputs, self.outputs = (self._list_fields(mode) for mode in (Mode.IN, Mode.OUT))
+        self.inputs, self.outputs = (self.list_fields(mode) for mode in (Mode.IN, Mode.OUT))
         self.loops = 0
         self._state: _State[V] | None = {}
         """None behind a jump."""
@@ -53,10 +52,13 @@ class ProgramFlow[V](ABC):
         self._pointers: dict[str, Path] = {}
         """The variables that are pointers, each with the place to which it has last been set."""
 
-    def _list_fields(self, mode: Mode) -> dict[Path, Field]:
-        name = next(param.name for param in self.text.program.params if param.mode is mode)
-        leaves = record_to_leaves(parameter_type(self.text.program, mode))
-        return {(name, *path): field for path, field in leaves.items()}
+    def list_fields(self, mode: Mode) -> dict[Path, Field]:
+        return {
+            (param.name, *path): field
+            for param in self.text.program.params
+            if param.mode is mode and isinstance(param.type, Record)
+            for path, field in record_to_leaves(param.type).items()
+        }
 
     @abstractmethod
     def evaluate(self, node: syntax.Expression) -> V:
@@ -154,6 +156,8 @@ class ProgramFlow[V](ABC):
             case syntax.Loop():
                 self._loop(node)
             case syntax.Return():
+                if node.value is not None:
+                    self.decide(node.value)
                 self._jump("return", None)
             case syntax.Goto():
                 self._jump("goto", node.label)

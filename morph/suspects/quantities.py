@@ -31,11 +31,13 @@ class Quantity:
         decimals: the decimal places of the stored number.
         is_copy: whether it is one field's value. Only then does the zero of a temperature count, since the difference
             of two in degC is also in K.
+        divisor: the constant by which a mean has been divided, which may as well be meant to convert it.
     """
 
     powers: tuple[tuple[str, float], ...] = ()
     decimals: float = 0
     is_copy: bool = False
+    divisor: float = 1
 
     @staticmethod
     def of(unit: str, decimals: int = 0) -> Quantity:
@@ -46,10 +48,11 @@ class Quantity:
         for unit, power in other.powers:
             powers[unit] = powers.get(unit, 0) + power
         remaining = sorted((unit, power) for unit, power in powers.items() if power)
-        return Quantity(tuple(remaining), self.decimals + other.decimals)
+        return Quantity(tuple(remaining), self.decimals + other.decimals, divisor=self.divisor * other.divisor)
 
     def to_power(self, exponent: float) -> Quantity:
-        return Quantity(tuple((unit, power * exponent) for unit, power in self.powers), self.decimals * exponent)
+        powers = tuple((unit, power * exponent) for unit, power in self.powers)
+        return Quantity(powers, self.decimals * exponent, divisor=self.divisor**exponent)
 
     def __str__(self) -> str:
         parts = (
@@ -78,7 +81,8 @@ def find_mismatch(found: Quantity, wanted: Quantity) -> Mismatch | None:
         return None
     for factor, offset in mismatches:
         # Decimal places may do the conversion: a number of metres is the stored number of a decimal(9,3) of km.
-        if factor and not offset and (math.isclose(factor, 1) or math.isclose(factor * shift, 1)):
+        own = (places * divisor for places in (1, shift) for divisor in (1, found.divisor))
+        if factor and not offset and any(math.isclose(factor * one, 1) for one in own):
             return None
     factor, offset = mismatches.pop()
     is_ambiguous = bool(mismatches)

@@ -30,7 +30,7 @@ from ecode.syntax import tree as syntax
 from ecode.types import INT64, Basic, Field
 from morph.comparison.convertible import shape
 from morph.effects import parameter_type
-from morph.refusals import TRAP
+from morph.refusals import OVERFLOW
 from morph.suspects.lines import Assignment, Correction, ProgramText, ValueMistake, walk_syntax
 from morph.suspects.program_flow import HeldValue, ProgramFlow
 from morph.units import Path, record_to_leaves
@@ -255,9 +255,12 @@ def _describe(
     becomes = next((repr(other) for other in after if after[other] == number.number), f"the number {number.number}")
     reason = f"{'.'.join(path)!r} gets the number of {'.'.join(origin)!r}, so {name!r} becomes {becomes}"
     default = target.notes.default
-    lacking = TRAP if default is None else after.get(default, default) if isinstance(default, str) else default
+    lacking = OVERFLOW if default is None else after.get(default, default) if isinstance(default, str) else default
     numbers = {before[arrival.name]: after.get(arrival.name, lacking) for arrival in arrivals}
-    return ValueMistake(write.node.at, path, reason, _correct(text, number, write, numbers), _CAST)
+    refused = dict.fromkeys(repr(one.name) for one in arrivals if one.name not in after and default is None)
+    note = f"`{OVERFLOW}` makes a bad record of {', '.join(refused)}, unless you put an old number there; "
+    correction = _correct(text, number, write, numbers)
+    return ValueMistake(write.node.at, path, reason, correction, note + _CAST if refused and correction else _CAST)
 
 
 def _correct(

@@ -2,7 +2,8 @@
 
 A program sees 1.50 as 150, so a product of two such numbers has four decimals. The scales are followed as in an
 expression (`morph.shortform.scales`), with three differences. Every cast is an order. A whole constant is a stored
-number. And beside a time, a number without a unit may count anything.
+number in a comparison, beside a time, and in a step that has shipped. And beside a time, a number without a unit may
+count anything.
 
 >>> from ecode.types import FLOAT64, INT64, Notes, record
 >>> from morph.transforms import compile_transform
@@ -17,44 +18,71 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from fractions import Fraction
 from typing import override
 
+from ecode import Mode
 from ecode.syntax import tree as syntax
 from ecode.types import CHAR, Basic, Field, Kind
 from morph.comparison.convertible import shape
 from morph.refusals import OVERFLOW, TRAP
+from morph.shortform.exact import COMPARISONS
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.factors import units_to_scale
 from morph.shortform.numbers import count_decimals
 from morph.shortform.scales import KEEPING, PER_SECOND, Amount, ScaleFollower, is_scaled, list_scales
-from morph.shortform.terms import Term, join
-from morph.suspects.lines import Assignment, ProgramText, ValueMistake
+from morph.shortform.terms import RANKS, Term, join
+from morph.suspects.lines import Assignment, ProgramText, ValueMistake, apply_corrections, walk_syntax
+from morph.suspects.other_units import is_float
 from morph.suspects.program_flow import HeldValue, ProgramFlow
+from morph.suspects.quantities import is_temperature
 from morph.units import Path, units_differ
 
 _CAST = "or cast the value to say that its stored number is meant"
 _FLOAT_RANGE = re.compile(r" > -[\d.e+]+ && [^&]* < [\d.]+(?:e\+\d+)?$")
 """How `evolve` checks a float before it casts that to an integer."""
+_NUMBER = re.compile(r"-?[\w.]+(?:[-+]\d+)?")
+_WHOLE_FACTOR = re.compile(r"(?<=\* )\d+(?![\w.])|(?<![\w.])\d+(?= \*)")
 
 
-def find_rescaled(text: ProgramText) -> Iterator[ValueMistake]:
+def find_rescaled(
+    text: ProgramText, others: Sequence[ProgramText] = (), *, has_shipped: bool = False
+) -> Iterator[ValueMistake]:
+    """`others` are the programs that share its state."""
     for has_times in (False, True):
-        flow = _ScaleFlow(text, has_times=has_times)
-        if any(map(flow.is_stored, (*flow.inputs.values(), *flow.outputs.values()))):
+        kept: dict[Path, Amount] = {}
+        for own in (*others, text):
+            kept |= _ScaleFlow(own, {}, has_times=has_times).list_kept(has_statics=own is text)
+        flow = _ScaleFlow(text, kept, has_times=has_times, has_shipped=has_shipped)
+        if kept or any(map(flow.is_stored, (*flow.inputs.values(), *flow.outputs.values()))):
             yield from flow.find_mistakes()
 
 
 class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
-    """Follows either the times of a program, or its decimals."""
+    """Follows either the times of a program, or its decimals.
 
-    def __init__(self, text: ProgramText, *, has_times: bool) -> None:
+    Args:
+        kept: what earlier records have left in state, parameters and static variables.
+    """
+
+    def __init__(
+        self, text: ProgramText, kept: Mapping[Path, Amount], *, has_times: bool, has_shipped: bool = False
+    ) -> None:
         ScaleFollower.__init__(self, has_times=has_times)
         ProgramFlow.__init__(self, text)
         self._mistakes: dict[tuple[int, Path], ValueMistake] = {}
+        self._kept, self._has_shipped = kept, has_shipped
+        self._parameters = {".".join(place) for place, own in self.list_fields(Mode.PARAM).items() if is_float(own)}
+        """Those that are floats, and so hardly stored numbers."""
+        self._operator = "="
+        """That by which a constant meets another amount."""
+        self._stored_numbers = {*_list_roundings(text)}
+        """The whole constants that round a quotient, or that a decimal has been compared with."""
+        self._unrounded: dict[HeldValue[Amount], HeldValue[Amount]] = {}
+        """For each write that comes from a float which is not rounded, the write that may cut off its fraction."""
 
     def is_stored(self, field: Field) -> bool:
         return field.notes.logical in PER_SECOND if self._has_times else count_decimals(field.notes) > 0
@@ -62,8 +90,48 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
     def find_mistakes(self) -> Iterator[ValueMistake]:
         for path, field, write in self.run():
             if not self._fits(write.value, wanted := self._measure_field(field, "")):
-                self._note(write, self.align(write.value, wanted), self._explain(path, write.value, wanted), path)
+                self._note(write, wanted, self._explain(path, write.value, wanted), path)
+            elif self._has_times or not wanted.is_stored or wanted.is_wide or write.part:
+                continue
+            elif write.value.constant:
+                self._check_constants(write.node, wanted, path)
+            elif (cut := self._unrounded.get(write)) and not write.value.is_stored and write.value.factors:
+                self._note(cut, None, f"a fraction is cut off for {'.'.join(path)!r}, so 19.99 may give 19.98", path)
         return iter(self._mistakes.values())
+
+    def list_kept(self, *, has_statics: bool) -> dict[Path, Amount]:
+        """List the stored numbers and the counts that the program leaves for the next record."""
+        program = self.text.program
+        names = {param.name for param in program.params if param.mode in (Mode.STATE, Mode.PARAM)}
+        names |= {variable.name for variable in program.typed.statics if has_statics}
+        kept: dict[Path, Amount] = {}
+        if not names:
+            return kept
+        list(self.run())
+        for place, writes in (self._state or {}).items():
+            amounts = [write.value for write in writes if write.value.scale or write.value.is_open]
+            if not place or place[0] not in names:
+                continue
+            if len({(one.scale, one.factors) for one in amounts}) == 1 and amounts[0].is_stored:
+                kept[place] = amounts[0]
+            elif not amounts and any(isinstance(one.node, syntax.Assign) and one.node.op == "+" for one in writes):
+                kept[place] = Amount(Term(""))
+        return kept
+
+    def _check_constants(self, node: Assignment, wanted: Amount, path: Path) -> None:
+        """Note an assignment of constants to a decimal."""
+        assert node.value is not None
+        self._operator, edits = "=", []
+        whole = self.text.correct(node, "")
+        for result in _list_results(node.value):
+            amount = self.follow(result)
+            if (meant := self._scale_constant(amount, wanted)) is not amount:
+                edit = self.text.correct(result, meant.term.text, result)
+                edits.append(edit._replace(start=edit.start - whole.start))
+        if edits:
+            reason = f"the constant {edits[0].written} counts as a stored number, and {'.'.join(path)!r} stores 1 as "
+            correction = whole._replace(meant=apply_corrections(whole.written, edits))
+            self._mistakes[node.at, ()] = ValueMistake(node.at, path, f"{reason}{wanted.scale}", correction, _CAST)
 
     def _explain(self, path: Path, have: Amount, want: Amount) -> str:
         assert have.scale is not None
@@ -72,11 +140,18 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         stored = (f"{float(scale):g}" for scale in (want.scale, have.scale))
         return "{!r} stores {} as {}, but the value has it as {}".format(".".join(path), one, *stored)
 
-    def _note(self, write: HeldValue[Amount], meant: Amount, reason: str = "", path: Path | None = None) -> None:
-        node, term = write.node, meant.term
+    def _note(
+        self, write: HeldValue[Amount], wanted: Amount | None, reason: str = "", path: Path | None = None
+    ) -> None:
+        """Note a write that is right in the scale of `wanted`, or without that as its term is."""
+
+        def convert(term: Term) -> Term:
+            return self.align(replace(write.value, term=term), wanted).term if wanted else term
+
+        node, term = write.node, convert(write.value.term)
         correction = None
         op = node.op if isinstance(node, syntax.Assign) else ""
-        if not (write.part or write.value.is_wide or meant.is_wide or term.text.startswith("&")):
+        if not (write.part or write.value.is_wide or (wanted and wanted.is_wide) or term.text.startswith("&")):
             has_fraction = " / " in term.text or node.at in self.text.float_assignments
             is_cut = has_fraction and node.at in self.text.whole_operations
             value = self.text.spell_rounded(term, is_added=op in ("+", "-")) if is_cut else term.text
@@ -85,6 +160,8 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
             correction = self.text.correct(node, value)
             if isinstance(node, syntax.Assign) and op not in ("", "+", "-"):
                 correction = self.text.correct(node, f"{self.text.quote(node.target).text} = {value}", node)
+            if is_cut and path is not None:
+                correction = self.text.correct_sum(node, write.value.term, convert) or correction
         reason = reason or "the program sees stored numbers, whose scales do not match"
         self._mistakes[node.at, write.part] = ValueMistake(node.at, path, reason, correction, _CAST)
 
@@ -107,6 +184,15 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
             self._mistakes[condition.at, ()] = ValueMistake(condition.at, None, reason, correction, _CAST)
 
     @override
+    def assign(self, node: Assignment) -> Sequence[HeldValue[Amount]]:
+        """In a loop, `sum = sum + x` is a running sum too."""
+        match node:
+            case syntax.Assign(op="", value=syntax.Binary(op="+" | "-") as value) if self.loops:
+                if self.text.quote(value.left) == self.text.quote(node.target):
+                    node = replace(node, op=value.op, value=value.right)
+        return super().assign(node)
+
+    @override
     def store(self, node: Assignment, value: syntax.Expression) -> Sequence[HeldValue[Amount]]:
         """The terms of a running sum stay apart, so that each is corrected in its own line."""
         earlier: Sequence[HeldValue[Amount]] = ()
@@ -120,9 +206,34 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
             amount = Amount(amount.term, is_open=True)
         write = HeldValue(node, amount)
         if self.has_corrected:
-            self._note(write, amount)
+            self._note(write, None)
         self.has_corrected = False
+        if cut := self._find_unrounded(value, write):
+            self._unrounded[write] = cut
         return [*earlier, write]
+
+    def _find_unrounded(self, node: syntax.Node, write: HeldValue[Amount]) -> HeldValue[Amount] | None:
+        """Return the write that must round a float of the input. A cast, a function or an added fraction may have."""
+        parts: Sequence[syntax.Node] = ()
+        if (place := self.find_place(node)) in self.inputs:
+            return write if is_float(self.inputs[place]) else None
+        match node:
+            case _ if place and not self._adds_fraction(node):
+                cut = next(filter(None, map(self._unrounded.get, self.find_writes(place))), None)
+                return cut and (cut if cut.node.at in self.text.whole_operations else write)
+            case syntax.Binary(op="*" | "/"):
+                parts = node.left, node.right
+            case syntax.Binary(op="+" | "-") if not any(map(self._adds_fraction, (node.left, node.right))):
+                parts = node.left, node.right
+            case syntax.Unary(op="-"):
+                parts = (node.operand,)
+            case syntax.Conditional() if not self._is_refusal(node.otherwise):
+                parts = node.then, node.otherwise
+        return next(filter(None, (self._find_unrounded(part, write) for part in parts)), None)
+
+    def _adds_fraction(self, node: syntax.Node) -> bool:
+        values = (write.node.value for write in self.find_writes(self.find_place(node)))
+        return any(_has_fraction(part) for part in (node, *values) if part is not None)
 
     # Expressions
 
@@ -174,7 +285,10 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
                 return Amount(term)
             case syntax.Comma():
                 return replace([*map(self.follow, node.parts)][-1], term=term)
-        return self._join(self.find_writes(place), term)
+        amount = self._join(writes := self.find_writes(place), term)
+        if place in self._kept and not (writes and (amount.scale or amount.is_open)):
+            return replace(self._kept[place], term=term)
+        return amount
 
     @override
     def read_input(self, place: Path, node: syntax.Expression) -> Amount:
@@ -198,7 +312,7 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         terms, model = self._unify([replace(write.value, constant="") for write in writes])
         for write, meant in zip(writes, terms, strict=True):
             if meant != write.value.term:
-                self._note(write, Amount(meant))
+                self._note(replace(write, value=replace(write.value, term=meant)), None)
         self.has_corrected = was_corrected
         return replace(model, term=term)
 
@@ -207,7 +321,21 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         """The bytes of a wide decimal have no scale of their own, and `price % 100` may count cents."""
         if left.is_wide or right.is_wide or (op == "%" and None in (left.scale, right.scale)):
             return Amount(join(op, left.term, right.term, None), is_open=True)
-        return super()._apply(op, left, right)
+        if op in COMPARISONS and not self._has_times:
+            left, right = map(self._measure_parameter, (left, right))
+        self._operator = op
+        amount = super()._apply(op, left, right)
+        self._operator = "="
+        return amount
+
+    def _measure_parameter(self, amount: Amount) -> Amount:
+        is_given = amount.is_open and amount.term.text in self._parameters
+        return Amount(amount.term, Fraction(1), is_stated=True) if is_given else amount
+
+    @override
+    def _call(self, name: str, arguments: Sequence[Amount]) -> Amount:
+        """The constant in `fmod(price, 100)` may count cents."""
+        return super()._call(name, [replace(one, constant="") if len(arguments) > 1 else one for one in arguments])
 
     @override
     def _check_narrow(self, *amounts: Amount) -> None:
@@ -233,16 +361,68 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
 
     @override
     def _to_stored(self, amount: Amount, model: Amount) -> Fraction | None:
-        """Only a fraction cannot be a stored number. A half rounds, and beside a unit one may be an offset."""
-        is_fraction = amount.constant and any(factor.denominator > 1 for factor in amount.factors)
-        is_amount = is_fraction and amount.factors != (Fraction(1, 2),) and model.is_stored and not model.units
-        return super()._to_stored(amount, model) if is_amount and not model.factors else None
+        """Return the stored number for a constant that is probably none itself."""
+        if self._has_times or not (
+            amount.constant and len(amount.factors) == 1 and _NUMBER.fullmatch(amount.term.text)
+        ):
+            return None
+        if (
+            not model.is_stored
+            or model.scale in (None, 1)
+            or any(f.denominator > 1 or not f % 5 for f in model.factors)
+        ):
+            return None
+        (size,) = amount.factors
+        stored = size * (model.scale or 1) * (-1 if amount.term.text.startswith("-") else 1)
+        if self._operator in COMPARISONS:
+            if size.denominator > 1 or ("." in amount.constant and not self._has_shipped):
+                return stored
+            self._stored_numbers.add(size)
+            return None
+        if self._operator != "=" and (size == Fraction(1, 2) or any(map(is_temperature, model.units))):
+            return None  # it rounds, or is an offset
+        return None if size.denominator == 1 and (self._has_shipped or size in self._stored_numbers) else stored
 
     @override
-    def _spell_factor(self, factor: Fraction) -> str:
-        return f"{factor}L"  # an `int` would overflow
+    def _spell_product(self, term: Term, factor: int) -> Term:
+        """Every factor is a `long`, since an `int` would overflow."""
+        if term.rank == RANKS["*"] and (last := re.fullmatch(r"(.*) \* (10+)L?", term.text)):
+            term, factor = Term(last[1], term.rank), factor * int(last[2])
+        return join("*", replace(term, text=_WHOLE_FACTOR.sub(r"\g<0>L", term.text)), Term(f"{factor}L"), None)
 
     @override
     def _spell_dividend(self, dividend: Term, divisor: Term) -> Term:
         """A cast would also say that its scale is meant."""
         return dividend if re.fullmatch(r"\d+\.\d*", divisor.text) else join("*", dividend, Term("1.0"), None)
+
+
+def _list_roundings(text: ProgramText) -> Iterator[Fraction]:
+    """Give the constants that may round a division of the program, as the 50 of `(fee + 50) / 100`."""
+    for node in walk_syntax(text.body):
+        match node:
+            case (
+                syntax.Binary(op="/", right=syntax.NumberLiteral(value=divisor))
+                | syntax.Assign(op="/", value=syntax.NumberLiteral(value=divisor))
+            ) if isinstance(divisor, int):
+                yield from (Fraction(divisor, 2), Fraction(divisor - 1))
+
+
+def _list_results(node: syntax.Node) -> list[syntax.Expression]:
+    """List the values among which an expression chooses."""
+    match node:
+        case syntax.Conditional():
+            return [*_list_results(node.then), *_list_results(node.otherwise)]
+        case syntax.Conditionals():
+            results = (*(result for _, result in node.alternatives), node.otherwise)
+            return [one for result in results for one in _list_results(result)]
+        case syntax.NumberLiteral() | syntax.Unary(op="-", operand=syntax.NumberLiteral()):
+            return [node]
+    return []
+
+
+def _has_fraction(node: syntax.Node) -> bool:
+    """Whether a term is such as `0.5`, `x < 0 ? -0.5 : 0.5` or `copysign(0.5, x)`."""
+    if isinstance(node, syntax.Call) and node.arguments:
+        node = node.arguments[0]
+    parts = (part for result in _list_results(node) for part in walk_syntax(result))
+    return any(isinstance(part, syntax.NumberLiteral) and part.value % 1 for part in parts)

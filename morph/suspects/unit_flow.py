@@ -4,8 +4,9 @@ A value has a set of units: a sum or a choice has those of all its parts, and a 
 `b` in km and `t` in s, `(a + b) / t` has m/s and km/s, and each must be the unit of the field that gets it.
 
 The unit is unknown, and never doubted, wherever the user may have converted: after an added constant, a factor other
-than 1 or -1, a field without a unit, or a function that is not listed here. The order of branches and loops is not
-followed: a variable has the units of all that the text has assigned to it so far.
+than 1 or -1, a field without a unit, or a function that is not listed here. A mean keeps its unit: that
+is a division by the length of an array, by a counter, or by the number of summands. The order of branches and loops
+is not followed: a variable has the units of all that the text has assigned to it so far.
 """
 
 from __future__ import annotations
@@ -16,12 +17,12 @@ from dataclasses import fields, replace
 from typing import TypeAlias
 
 from ecode.syntax import tree as syntax
-from ecode.types import Field, Record
+from ecode.types import Array, Field, Record
 from morph.comparison.convertible import DECIMAL
 from morph.shortform.exact import ROUNDINGS
 from morph.shortform.numbers import count_decimals
 from morph.suspects.quantities import Quantity
-from morph.units import Path, field_at, record_to_leaves
+from morph.units import Path, field_at, record_to_fields, record_to_leaves
 
 Value: TypeAlias = frozenset[Quantity] | float | None
 """The units of a value; or a constant, which is NaN if it is not computed here; or None if nothing is known."""
@@ -67,6 +68,11 @@ class UnitFlow:
         self._inputs = inputs
         self._copied: set[Path] = set()
         """The places that have been assigned only as parts of a structure."""
+        self._counters: set[Path] = set()
+        self._lengths: set[int] = set()
+        """Those of the fixed arrays that have been read."""
+        self._summands: dict[Path, int] = {}
+        """For each place, how many terms its last value has."""
         self.assigned: dict[Path, Value] = {}
         self.assignments: dict[Path, list[syntax.Assign]] = {}
 
@@ -82,7 +88,9 @@ class UnitFlow:
             case syntax.Unary(op="+") | syntax.Cast():
                 return self.follow(node.operand)
             case syntax.Binary():
-                return _apply(node.op, self.follow(node.left), self.follow(node.right))
+                return self._compute(node.op, node.left, node.right)
+            case syntax.Increment(op="+"):
+                self._counters.add(node_to_place(node.operand))
             case syntax.Operations():
                 value = self.follow(node.first)
                 for step in node.rest:
@@ -95,13 +103,42 @@ class UnitFlow:
             case syntax.Call(function=syntax.Name(name=name)) if node.arguments:
                 return _call(name, list(map(self.follow, node.arguments)))
             case syntax.Assign():
-                self._assign(node_to_place(node.target), node.op, node.value)
+                self._assign(node.target, node.op, node.value)
                 self.assignments.setdefault(node_to_place(node.target), []).append(node)
             case syntax.InitDeclarator() if node.value is not None:
-                self._assign((node.declarator.name,), "", node.value)
+                self._assign(syntax.Name(node.at, 1, node.declarator.name), "", node.value)
             case _:
                 self._follow_children(node)
         return None
+
+    def _compute(self, op: str, left: syntax.Node, right: syntax.Node) -> Value:
+        first, second = self.follow(left), self.follow(right)
+        if isinstance(first, frozenset) and op == "/" and second is None and self._is_count(right):
+            return _raise(first, 1)
+        if isinstance(first, frozenset) and isinstance(second, float) and second > 0 and op in ("*", "/"):
+            divisor, summands = second if op == "/" else 1 / second, self._count_summands(left)
+            if divisor > 1 and (divisor == summands or divisor in self._lengths):
+                # Unlike a sum, the mean of temperatures has their zero.
+                is_copy = divisor == summands and len(first) == 1 and all(map(self._is_copy, _list_summands(left)))
+                return frozenset(replace(unit, is_copy=is_copy, divisor=unit.divisor * divisor) for unit in first)
+        return _apply(op, first, second)
+
+    def _is_copy(self, node: syntax.Node) -> bool:
+        return any(name in self._inputs for name in node_to_place(node)[:1])
+
+    def _count_summands(self, node: syntax.Node) -> int:
+        return sum(self._summands.get(node_to_place(part), 1) for part in _list_summands(node))
+
+    def _is_count(self, node: syntax.Node) -> bool:
+        """Whether an expression is a variable that counts, or the field that has the length of an array."""
+        if isinstance(node, syntax.Cast):
+            return self._is_count(node.operand)
+        if not (place := node_to_place(node)) or place[0] not in self._inputs:
+            return bool(place) and place in self._counters
+        record, start = self._inputs[place[0]]
+        path = start + place[1:]
+        beside = (field.type for own, field in record_to_fields(record).items() if own[:-1] == path[:-1])
+        return bool(path) and any(isinstance(type_, Array) and path[-1] in type_.dims for type_ in beside)
 
     def _follow_children(self, node: syntax.Node) -> None:
         for attribute in fields(node):
@@ -113,7 +150,11 @@ class UnitFlow:
     def _read(self, place: Path) -> Value:
         if place[0] in self._inputs:
             record, path = self._inputs[place[0]]
-            quantity = field_to_quantity(field_at(record, path + place[1:]))
+            path += place[1:]
+            quantity = field_to_quantity(field_at(record, path))
+            for depth in range(len(path)) if quantity else ():
+                if (field := field_at(record, path[: depth + 1])) and isinstance(field.type, Array):
+                    self._lengths |= {dim for dim in field.type.dims if isinstance(dim, int)}
             return None if quantity is None else frozenset([quantity])
         if place[0] in ("NULL", "NAN", "INFINITY"):
             return math.nan
@@ -121,14 +162,17 @@ class UnitFlow:
         # A variable that has had several units may be in use for one thing after another.
         return value if isinstance(value, frozenset) and len({unit.powers for unit in value}) == 1 else None
 
-    def _assign(self, place: Path, op: str, source: syntax.Node) -> None:
-        if not place:
+    def _assign(self, target: syntax.Node, op: str, source: syntax.Node) -> None:
+        if not (place := node_to_place(target)):
             return
-        value = self.follow(source)
+        value = self.follow(source) if op in ("", "+", "-") else self._compute(op, target, source)
+        if (op == "+" and value == 1) or (not op and self._is_count(source)):
+            self._counters.add(place)
+        elif op or value != 0:
+            self._counters.discard(place)
+        self._summands[place] = 1 if op else self._count_summands(source)
         if op in ("+", "-"):  # a running sum has the units of its terms, whatever it has started from
             value = _apply(op, value, value) if isinstance(value, frozenset) else None
-        elif op:
-            value = _apply(op, self._read(place), value)
         replaces = op not in ("", "+", "-") or place in self._copied or _mentions(source, place)
         if place in self.assigned and not replaces:
             value = _choose([self.assigned[place], value])
@@ -146,6 +190,17 @@ class UnitFlow:
                 part = place + leaf[len(path) :]
                 self.assigned[part] = self._read((name, *leaf))
                 self._copied.add(part)
+
+
+def _list_summands(node: syntax.Node) -> list[syntax.Node]:
+    match node:
+        case syntax.Binary(op="+"):
+            return [*_list_summands(node.left), *_list_summands(node.right)]
+        case syntax.Operations() if all(step.op == "+" for step in node.rest):
+            return [node.first, *(step.operand for step in node.rest)]
+        case syntax.Cast():
+            return _list_summands(node.operand)
+    return [node]
 
 
 def _mentions(node: syntax.Node, place: Path) -> bool:

@@ -28,6 +28,11 @@ NEW = {"sale": NUMBERS | OTHERS | {"s": states("FAULT", "IDLE", "RUN")}, "line":
 LINE = {"price": Decimal("1.50"), "weight": Decimal("2.00")}
 START, END = (datetime(2024, 5, 1, 23, minute, tzinfo=UTC) for minute in (0, 10))
 ROW = LINE | {"fee": Decimal("0.25"), "rate": 19.99, "n": 40, "ok": 1, "start": START, "end": END, "m": 500.0}
+NEW["sale"] |= {"k": "int32", "ways": of_unit("m", "float64[k]"), "legs": of_unit("m", "float64[3]")}
+NEW["sale"] |= {"low": of_unit("degC"), "high": of_unit("degC"), "s32": of_unit("s", "int32")}
+NEW["sale"] |= {"fees": "decimal(12,4)[k]", "many": of_unit("mm", "float64[10]")}
+ROW |= {"k": 2, "ways": [400.0, 600.0], "legs": [250.0, 500.0, 750.0], "low": 90.0, "high": 110.0, "many": [0.0] * 10}
+ROW |= {"s32": int(START.timestamp()), "fees": [Decimal("0.0049")] * 2}
 ROW |= {"km": 2.0, "lines": [LINE, LINE], "s": "FAULT"}
 STATE = states("IDLE", "RUN", "FAULT")
 EACH = "int i; for (i = 0; i < 2; i++)"
@@ -57,8 +62,25 @@ WRONG = [
     ("float64", "old.x = new.n / 100;", 0.4),
     (STATE, "int s = 0; if (new.ok) s = new.s; old.x = s;", "FAULT"),
     (of_unit("km"), "old.x = new.m + new.km;", 2.5),
+    (MONEY, "if (new.n < 0) old.x = new.price; else old.x = 9.99;", Decimal("9.99")),
+    (MONEY, "old.x = new.rate * 100;", Decimal("19.99")),
+    (of_unit("degF"), "old.x = (new.low + new.high) / 2;", 212),
 ]
 MORE_WRONG = [
+    (MONEY, "old.x = new.price + 1;", Decimal("2.5")),
+    (MONEY, "old.x = new.price; old.x -= 1;", Decimal("0.5")),
+    (MONEY, "old.x = new.ok ? -0.5 : 2;", Decimal("-0.5")),
+    (MONEY, "old.x = new.ok ? 5 : new.price;", Decimal(5)),
+    (MONEY, "long cents = new.rate * 100; old.x = cents;", Decimal("19.99")),
+    (MONEY, f"{EACH} old.x += new.fees[i];", Decimal("0.01")),
+    (MONEY, f"{EACH} old.x = old.x + new.fees[i];", Decimal("0.01")),
+    (MONEY, f"{EACH} {{ if (new.ok) old.x -= new.fees[i]; }}", Decimal("-0.01")),
+    ("timestamp", "old.x = new.s32 * 1000;", START),
+    ("timestamp", "old.x = 1000 * new.s32;", START),
+    (of_unit("km"), f"{EACH} old.x += new.ways[i] / new.k;", 0.5),
+    (of_unit("km"), f"double sum = 0; int n = 0; {EACH} {{ sum += new.ways[i]; n++; }} old.x = sum / n;", 0.5),
+    (of_unit("km"), "double sum = 0; int i; for (i = 0; i < 3; i++) sum += new.legs[i]; old.x = sum / 3;", 0.5),
+    (of_unit("km", "int32"), "int i; for (i = 0; i < 3; i++) old.x += new.legs[i % 2];", 1),
     (MONEY, "old.x = new.rate;", Decimal("19.99")),
     (MONEY, "old.x = new.n;", Decimal(40)),
     (MONEY, "old.x = new.fee;", Decimal("0.25")),
@@ -107,7 +129,16 @@ def test_evolve_refuses_a_program_and_the_line_in_the_hint_gives_what_was_meant(
     [
         (MONEY, "old.x = new.price * new.weight / 100;"),
         (MONEY, "old.x = new.price * new.weight; old.x /= 100;"),
-        (MONEY, "old.x = new.price * new.n + 500;"),
+        (MONEY, "old.x = new.price * new.n + (long) 500;"),
+        (MONEY, "old.x = (new.fee + 50) / 100;"),
+        (MONEY, "old.x = new.price; if (new.price > 10000) old.x = 10000;"),
+        (MONEY, "if (new.ok) old.x = new.price; else old.x = 0;"),
+        (MONEY, "old.x = (long) (new.rate * 100);"),
+        (MONEY, "old.x = new.rate * 100 + (new.rate < 0 ? -0.5 : 0.5);"),
+        (MONEY, "double v = new.rate * 100; v += 0.5; old.x = v;"),
+        (of_unit("m"), f"{EACH} old.x += new.ways[i] / new.k;"),
+        (of_unit("cm"), "old.x = new.many[0] / 10;"),
+        (of_unit("degF"), "old.x = (new.low + new.high) / 2 * 1.8 + 32;"),
         (MONEY, "old.x = new.price * new.rate + 0.5;"),
         (MONEY, "old.x = new.price > 10000 ? 10000 : new.price;"),
         (MONEY, "old.x = (long) new.n;"),
@@ -217,3 +248,64 @@ def test_a_subscriber_and_derived_channels_are_doubted(tmp_path):
         earlier.subscribe(print, start="earliest").run()
     with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
         space.derive_channel("plain", after, transform="{ output.x = input.price; return 1; }", type=old)
+
+
+@pytest.mark.parametrize("text", ["price + 100", "rate * 100", "ok ? price : 500"])
+def test_a_stored_expression_that_gives_the_right_number_is_silent(tmp_path, text):
+    write(tmp_path / "1.ffs", pbio.evolve(older(MONEY), NEW, changes={"x": text}, strict=False), ROW)
+    assert read_x(tmp_path, MONEY)[0] in (Decimal("2.5"), Decimal("19.99"), Decimal("1.5"))
+
+
+@pytest.mark.parametrize("test", ["price > 1.5", "price > 1.505", "fee > input.price", "price > input.n", "fee > 0.5"])
+def test_a_filter_that_compares_other_scales_is_doubted(tmp_path, test):
+    write(tmp_path / "1.ffs", NEW, ROW)
+    text = f"{{ return input.{test}; }}"
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE") as caught:
+        pbio.read_arrow(tmp_path, filter=text)
+    assert pbio.read_arrow(tmp_path, filter=paste(text, caught.value.hint)).num_rows == 0
+    assert pbio.read_arrow(tmp_path, filter="{ return input.price > 149; }").num_rows == 1
+
+
+def test_the_filters_and_the_state_of_channels_are_doubted(tmp_path):
+    space = pbio.ChannelSpace.create(tmp_path / "space")
+    sales = space.create_channel("sales", {"sale": {"price": MONEY}})
+    text = "{ return input.price > 1.5; }"
+    limited = pbio.Modulator(filter="{ return input.price > param.limit; }", parameters={"limit": 1.5})
+    sales.submit({"price": Decimal("1.25")}, producer="till")
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
+        sales.subscribe(print, filter=text, start="earliest").run()
+    for modulator in (pbio.Modulator(filter=text), limited):
+        with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
+            sales.subscribe(modulator=modulator)
+    total, kept = {"type": {"total": {"x": "float64"}}}, {"state": {"sum": 0.0, "n": 0}}
+    adding, mean = "state.sum += input.price; state.n++;", "{ output.x = state.sum / state.n; return 1; }"
+    for options in (
+        {"filter": text},
+        total | {"transform": "{ static double last = 0; output.x = last; last = input.price; return 1; }"},
+        total | kept | {"transform": f"{{ {adding} return 0; }}", "period": mean, "every": 1.0},
+    ):
+        with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
+            space.derive_channel("wrong", sales, **options)
+    text = f"{{ {adding} output.x = state.sum; return 1; }}"
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE") as caught:
+        space.derive_channel("sums", sales, transform=text, **total, **kept)
+    sums = space.derive_channel("sums", sales, transform=paste(text, caught.value.hint), **total, **kept)
+    sales.submit({"price": Decimal("1.25")}, producer="till")
+    assert [event.values for event in sums.subscribe(start="earliest").events()] == [{"x": 1.25}]
+
+
+@pytest.mark.parametrize("text", ["old.x = new.n & 256;", "old.x = new.n;", "old.x |= new.n & 256;"])
+def test_a_boolean_is_true_for_any_value_but_zero(tmp_path, text):
+    version = pbio.evolve(older("bool"), {"sale": {"ok": "int32", "n": "int32"}}, program(text))
+    for n in (0, 256):
+        write(tmp_path / f"{n}.ffs", version, {"ok": 1, "n": n})
+    assert read_x(tmp_path, "bool") == [False, True]
+
+
+def test_the_hinted_line_refuses_a_name_that_the_old_version_lacks(tmp_path):
+    old, text = states("IDLE", "RUN"), "old.x = new.s;"
+    with pytest.raises(pbio.PbioError, match="makes a bad record of 'FAULT'") as caught:
+        pbio.evolve(older(old), NEW, program(text))
+    write(tmp_path / "1.ffs", pbio.evolve(older(old), NEW, program(paste(text, caught.value.hint))), ROW)
+    with pytest.raises(pbio.PbioError, match=r"PBIO_VALUE_BEYOND_TYPE.*refuses the value in line 1"):
+        read_x(tmp_path, old)

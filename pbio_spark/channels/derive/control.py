@@ -133,7 +133,8 @@ class Control:
             for doubt in list_step_doubts(code, seen, form, parent.lineage, self.formats):
                 report_doubt(doubt, self.strict, log=log)
         for what, program in checked.programs.items():
-            suspects = (*check_text(what, getattr(modulator, what) or ""), *check_values(what, program))
+            others = tuple(other for other in checked.programs.values() if other is not program)
+            suspects = (*check_text(what, getattr(modulator, what) or ""), *check_values(what, program, others))
             for doubt in suspects_to_doubts(suspects):
                 report_doubt(doubt, self.strict, log=log)
 

@@ -163,7 +163,7 @@ def _explain_step(node: Scalar) -> tuple[str, str]:
         reason += f": the steps between the versions can carry only {node.bounds[0]} to {node.bounds[1]}"
     return reason, Remedies(
         READ_AS_SENT,
-        "let the step limit the value, or cast it if it may wrap",
+        "let the step cast an operand to `long` if it overflows, limit the value, or cast it if it may wrap",
         LEAVE_OUT,
     )
 

@@ -17,12 +17,12 @@ def find_program_doubts(plan: ReadPlan, formats: Sequence[Format]) -> Iterator[D
     request = plan.selection.request
     if request is None or plan.router is None:
         return
-    if request.filter is not None:
-        yield from suspects_to_doubts(check_text("filter", request.filter))
-    if request.transform is not None:
-        yield from suspects_to_doubts(check_text("transform", request.transform))
+    for what, source in (("filter", request.filter), ("transform", request.transform)):
+        if source is None:
+            continue
+        yield from suspects_to_doubts(check_text(what, source))
         read = (form for form in formats if not isinstance(plan.converters[form.id], Rejection))
-        routes = (plan.router.find_route(form) for form in read)
-        programs = dict.fromkeys(route.transform for route in routes if not isinstance(route, Rejection))
+        routes = (route for route in map(plan.router.find_route, read) if not isinstance(route, Rejection))
+        programs = dict.fromkeys(route.filter if what == "filter" else route.transform for route in routes)
         for program in filter(None, programs):
-            yield from suspects_to_doubts(check_values("transform", program))
+            yield from suspects_to_doubts(check_values(what, program))

@@ -32,12 +32,12 @@ def find_stored_doubts(query: ReadQuery, taken: Transform) -> Iterator[StepDoubt
         return
     with suppress(MorphError):  # a route that needs the program reports it
         program = graph.program(step)
-        suspects = list(check_values("its program", program))
+        suspects = list(check_values("its program", program, has_shipped=True))
         ecode, upgrade = correct_program(program, suspects), dict(step.upgrade)
         if taken.is_derived and upgrade:
             inverse = graph.program(step.invert())
             given = [path for name in upgrade if not _undoes_cast(graph, step, path := tuple(name.split(".")))]
-            for suspect in check_values("its upgrade", inverse):
+            for suspect in check_values("its upgrade", inverse, has_shipped=True):
                 if concerns := [
                     one._replace(is_upgrade=True) for one in suspect.concerns if overlaps(one.field, given)
                 ]:

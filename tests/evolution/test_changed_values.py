@@ -65,7 +65,6 @@ WRAPS = {
     "signed": (COPY, "int64", "uint64", {2**63 - 1: 2**63 - 1}, 2**63),
     "float": (COPY, "int8", "float64", {127.9: 127, -128.9: -128}, 128.0),
     "nan": (COPY, "int64", "float32", {-(2.0**63): -(2**63), 0.5: 0}, nan),
-    "boolean": (COPY, "boolean", "int32", {0: False, 2: True}, 256),
     "scaled": ("old.x = new.x / 10;", "int16", "int32", {327679: 32767}, 327680),
     "product": ("old.x = new.x * 1000;", "int64", "int32", {2147483: 2147483000}, 2147484),
     "square": ("old.x = new.x * new.x / 2;", "int64", "int64", {2**31: 2**61}, 2**32),

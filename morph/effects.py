@@ -32,7 +32,7 @@ from morph import linear
 from morph.analysis.slots import list_declared_empty, list_fields, list_prefixes, slot_to_path
 from morph.comparison.convertible import shape
 from morph.linear import Operations
-from morph.units import Path
+from morph.units import Path, struct_at
 
 if TYPE_CHECKING:
     from morph.analysis.assignments import Write
@@ -420,10 +420,13 @@ class _Analysis:
 
     def _computed(self, path: Path, assigned: Copy | Linear | None = None) -> Computed:
         from morph.analysis.dependences import slots_to_sources
+        from morph.chains.null_flags.handwritten import list_optional_inputs
 
         dependence, exact = program_to_dependences(self._program).fields[path], self._find_exact(path)
         of_parts = (source for part in self.parts.get(path, ()) for source in self.effects[part].sources)
         strict = frozenset(slot_to_path(slot) for slot in dependence.strict if slot[-1] != EACH)
+        if strict:
+            strict -= list_optional_inputs(self._program, path)
         sources = slots_to_sources([*dependence.read, *of_parts])
         return Computed(sources, assigned, strict.union(list_prefixes(exact or ())), exact)
 
@@ -437,6 +440,8 @@ class _Analysis:
         writes = [write for around in ((), *list_prefixes(path)) for write in self._writes_by_bits.get(around, ())]
         values = [write for write in writes if _gives_value(write) and not write.refuses_null]
         if path in self.parts or len(values) != 1 or (copied := values[0].source) is None:
+            return None
+        if self._takes_count(path, copied):
             return None
         (write,) = values
         source = copied + path[len(write.path) :]
@@ -455,10 +460,18 @@ class _Analysis:
             return self._computed(path)
         assigned = _assignment(write.source + path[len(write.path) :], write.operations)
         is_total = (write.is_whole or write.is_checked) and self._keeps_shape(write, writes, assigned.source)
-        is_total = is_total and not others
+        is_total = is_total and not others and not self._takes_count(path, assigned.source)
         if is_total and write.is_whole:
             return assigned
         return replace(self._computed(path, assigned), is_checked=is_total, is_in_place=write.is_in_place)
+
+    def _takes_count(self, path: Path, source: Path) -> bool:
+        """Whether a plain number gets the hidden count of a list. That is null with the list, but stored as zero."""
+        if source not in self.inputs or not self.inputs[source].notes.hidden or self.outputs[path].notes.hidden:
+            return False
+        given, filled = (parameter_type(self._program, mode) for mode in (ecode.Mode.IN, ecode.Mode.OUT))
+        is_count = source[-1] in struct_at(given, source[:-1]).controls
+        return is_count and path[-1] not in struct_at(filled, path[:-1]).controls
 
     def _keeps_shape(self, write: Write, writes: Collection[Write], source: Path) -> bool:
         """Whether the other writes around a field leave it the lengths and the nulls of its source."""

@@ -140,6 +140,18 @@ def written_paths(node: Typed, structs: Structs) -> Iterator[_Path]:
         yield from paths
         if paths and isinstance(node, Assign | CompoundAssign):
             yield from ((*paths[0][:-1], name) for name in node.resizes)
+        if not (paths or isinstance(node, AddressOf | Unset)) and (behind := find_output_path(node.place)):
+            yield behind
+
+
+def find_output_path(place: Place) -> _Path | None:
+    """The path of a place in the output or behind its pointers; None for any other place."""
+    match root(place):
+        case Parameter(param=param) if param.mode is Mode.OUT:
+            return field_path(place)
+        case Target(pointer=Read(place=pointer)) if above := find_output_path(pointer):
+            return above + field_path(place)
+    return None
 
 
 def _paths(place: Place, mode: Mode, structs: Structs) -> Iterator[_Path]:

@@ -158,8 +158,13 @@ class NullPropagation:
             self._program, guard_statements(self._running.checked, self._find_preconditions, required)
         )
         if self._own_statements:
-            guarded = keep_nulls(guarded, self._incoming.may_be_null, written=self._program, among=self._own_statements)
+            guarded = keep_nulls(guarded, self._may_lack, written=self._program, among=self._own_statements)
         return guarded if fills_columns else replace_tree(guarded, narrow_output(guarded.checked))
+
+    def _may_lack(self, slot: Slot) -> bool:
+        """Whether a slot of the input may be null, or is a field that an earlier step has left without a value."""
+        earlier = self._before.get(slot_to_path(slot)) if slot[-1:] != (EACH,) else None
+        return self._incoming.may_be_null(slot) or (isinstance(earlier, Unwritten) and earlier.default is None)
 
     @cached_property
     def _running(self) -> ecode.Program:

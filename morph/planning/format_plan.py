@@ -13,7 +13,7 @@ from typing import NamedTuple
 from ecode.types import STRING, Basic, Default, Record, references
 from morph.analysis.slots import list_prefixes
 from morph.comparison.convertible import shape
-from morph.effects import Computed, Copy, Effect, Effects, Linear, Unwritten, effect_at
+from morph.effects import Computed, Copy, Effect, Effects, Linear, Unwritten, effect_at, find_exact_source
 from morph.grafts import Donor, graft
 from morph.planning.columns import fold, record_to_folded
 from morph.transforms import Route
@@ -158,14 +158,17 @@ class FormatPlan:
 
     @cached_property
     def made_maps(self) -> frozenset[Path]:
-        """The maps of `reached` that steps make of something else, such as a list, in which a key may repeat."""
+        """The maps of `reached` that steps make of a list, or whose keys they compute, so that a key may repeat."""
         stored = record_to_fields(self.record)
 
-        def is_in_map(origin: Path) -> bool:
-            """Whether the innermost array that a stored field lies in, or is, is a map."""
-            around = (stored[outer] for outer in reversed(list_prefixes(origin)) if outer in stored)
-            arrays = (own for own in around if shape(own.type).dims and any(references(own.type)))
-            return next((own.notes.logical == "map" for own in arrays), False)
+        def is_in_key(origin: Path) -> bool:
+            """Whether the innermost array that a stored field lies in, or is, is a map, and the field not its value."""
+            around = (outer for outer in reversed(list_prefixes(origin)) if outer in stored)
+            for outer in around:
+                if shape(stored[outer].type).dims and any(references(stored[outer].type)):
+                    is_value = outer != origin and origin[: len(outer) + 1] in list_values_in_containers(self.record)
+                    return stored[outer].notes.logical == "map" and not is_value
+            return False
 
         fields, values = record_to_fields(self.reached), list_values_in_containers(self.reached)
         keys = (
@@ -174,8 +177,9 @@ class FormatPlan:
         made = set[Path]()
         for key in keys:
             parts = (path for path in record_to_leaves(self.reached) if path[: len(key)] == key)
-            origins = {origin for part in parts for origin in self.effect_at(part).sources}
-            if origins and not any(map(is_in_map, origins)):
+            effects = (effect for effect in map(self.effect_at, parts) if not isinstance(effect, Unwritten))
+            origins = map(find_exact_source, effects)
+            if not all(origin and is_in_key(origin) for origin in origins):
                 made.add(key[:-1])
         return frozenset(made)
 

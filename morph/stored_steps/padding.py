@@ -18,9 +18,9 @@ An element of a list such as `{temp, NULL}` gets its mark too. An array that can
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import lru_cache
+from functools import cache, lru_cache, partial
 from itertools import groupby
 
 import ecode
@@ -52,9 +52,10 @@ from ecode.typed import (
     root,
     walk,
 )
-from ecode.typed.walking import has_assignment
+from ecode.typed.walking import has_assignment, is_of_output
 from ecode.types import INT32, STRING, Array, Basic, Field, Pointer, Record, without_pointers
 from morph.analysis.assignments import is_refusal
+from morph.analysis.indexes import find_indexes
 from morph.analysis.marks import find_marked, find_tested
 from morph.analysis.pointees import without_pointees
 from morph.analysis.slots import list_prefixes
@@ -66,6 +67,9 @@ from morph.units import Path, record_to_fields
 
 _NANS = re.compile(r"for \((i\d+_*) = \d+; \1 < \d+; \1\+\+\) [^\n;]+\[\1\] = 0\.0 / 0\.0;\n")
 """The statement by which a generated program pads an array of floats."""
+
+_FROM_ZERO = re.compile(r"for \((\w+) = 0; \1 <=? \d+; \1\+\+\)")
+"""A loop that need not be followed round by round."""
 
 _COUNTER = "i1000"
 """Named as generated counters are, so that the statement still counts as a generated one."""
@@ -211,8 +215,10 @@ def _find_fillings(program: Program) -> Mapping[Path, _Filling]:
     if not lengths:
         return {}
     written = {node.at: node.place for node in walk(program.checked.body) if isinstance(node, Assign | CopyRecord)}
-    finder = _Finder(program, {path: _Filling(set(range(length))) for path, length in lengths.items()}, written)
-    finder.visit(without_pointees(program.checked.body), {}, 0)
+    body = without_pointees(program.checked.body)
+    fillings = {path: _Filling(set(range(length))) for path, length in lengths.items()}
+    finder = _Finder(program, fillings, written, cache(partial(find_indexes, body, max(lengths.values()))))
+    finder.visit(body, {}, 0)
     return {path: one for path, one in finder.fillings.items() if one.nulls or (one.sites and one.unwritten)}
 
 
@@ -223,6 +229,7 @@ class _Finder:
     program: Program
     fillings: Mapping[Path, _Filling]
     written: Mapping[int, Place]
+    find_indexes: Callable[[], Mapping[int, set[int | None]]]
 
     def visit(self, node: Typed, loops: Mapping[Variable, tuple[int, Loop, int]], branch: int) -> None:
         """Note the writes of a statement.
@@ -310,11 +317,13 @@ class _Finder:
         self, assignment: Assign | CopyRecord, loops: Mapping[Variable, tuple[int, Loop, int]], branch: int
     ) -> None:
         place = assignment.place
-        if not any(written_paths(assignment, self.program.checked.structs)):
-            self._note_unknown(place)
+        if not (is_of_output(place) and field_path(place)):
+            self._note_unknown(assignment if field_path(place) else place)
             return
         start = self._find_start(assignment)
-        if has_assignment(place) or self.program.source[:start].rstrip().endswith("("):
+        if has_assignment(place.array if isinstance(place, Element) else place) or self.program.source[
+            :start
+        ].rstrip().endswith("("):
             self._note_unknown(assignment)
             return
         if not isinstance(place.type, Basic):
@@ -330,15 +339,25 @@ class _Finder:
                     filling.sites.setdefault(branch, site)
                 elif counter is not None and counter in loops:
                     bound, loop, outer = loops[counter]
-                    filling.unwritten = {index for index in filling.unwritten if index >= bound}
+                    is_plain = _FROM_ZERO.match(self.program.source, loop.at)
+                    reached = None if is_plain else self._list_reached(place)
+                    filling.unwritten -= reached or {index for index in filling.unwritten if index < bound}
                     indexes = (part.variable for part in walk(array) if isinstance(part, Local))
                     if any(writes([loop.body], variable) for variable in indexes):  # it passes several such arrays
                         filling.sites.setdefault(branch, site)
                     else:
                         filling.sites.setdefault(outer, replace(site, around=loop.at))
+                elif reached := self._list_reached(place):
+                    filling.unwritten -= reached
+                    filling.sites.setdefault(branch, site)
                 else:
                     filling.unwritten.clear()
             place = place.array if isinstance(place, Element) else place.record
+
+    def _list_reached(self, element: Element) -> set[int] | None:
+        """List the values of an index; None if it may have any."""
+        indexes = self.find_indexes().get(id(element), {None})
+        return None if None in indexes else {index for index in indexes if index is not None}
 
 
 def _unconverted(value: Expression) -> Expression:

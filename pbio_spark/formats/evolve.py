@@ -36,6 +36,7 @@ from morph.shortform.writer import hidden_structs
 from morph.spellings import PREFIXED_TEMPERATURE
 from morph.stored_steps.misread_units import with_stored_units
 from morph.suspects.find import check_places, check_step
+from morph.suspects.pointers import check_pointers
 from morph.units import Path
 from morph.versions import IMPLIED
 from pbio_spark.base.doubt_kinds import DoubtKind
@@ -140,6 +141,7 @@ def evolve(
         own = transform_to_opt_info(carried), *upgrade_to_opt_info(carried)
         new = _with_blocks(new, tuple(block for block in new.structs[0].opt_info if block not in own))
     misplaced = list(check_places(old.record, new.record, transform.ecode, changes or {}, dict(transform.upgrade)))
+    misplaced += check_pointers(old.record, new.record, transform.ecode) if ecode is not None else ()
     for suspect in suspects_to_doubts([*check_step(old.record, new.record, changes, ecode, upgrade), *misplaced]):
         _report(suspect, strict)
     return with_transforms(new, [transform], history)

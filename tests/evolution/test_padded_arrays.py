@@ -106,6 +106,12 @@ def test_a_list_may_have_null(elements, expected):
     ("code", "expected"),
     [
         ("int i; if (new.id) for (i = 0; i <= 1; i++) old.cells[i] = new.cells[i]; else old.id = 9;", [1, 2, None]),
+        ("int i = 0; while (i < 2) { old.cells[i] = new.cells[i]; i++; }", [1, 2, None]),
+        ("int i; for (i = 1; i < 3; i++) old.cells[i] = new.cells[i - 1];", [None, 1, 2]),
+        ("int i; for (i = 0; i != 2; i++) old.cells[i] = new.cells[i];", [1, 2, None]),
+        ("int i, n = 1; for (i = 1; i >= 0; i--) old.cells[n++] = new.cells[i];", [None, 2, 1]),
+        ("int i = 0; do { if (i == 2) break; old.cells[i] = 7; } while (++i < 3 && new.id);", [7, 7, None]),
+        ("int i; for (i = 0; i < new.id; i++) old.cells[i] = 7;", [7, 0, 0]),
         ("old.cells[2] = new.cells[0];", [None, None, 1]),
         ("old.cells[new.cells[0]] += 1;", [0, 1, 0]),
     ],

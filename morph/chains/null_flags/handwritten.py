@@ -18,10 +18,12 @@ from ecode.typed import (
     Assign,
     Block,
     Break,
+    Choice,
     Constant,
     Continue,
     Declare,
     Element,
+    FieldOf,
     Goto,
     If,
     Local,
@@ -33,13 +35,15 @@ from ecode.typed import (
     Statement,
     Structs,
     Typed,
+    children,
     pointed_variables,
     walk,
 )
 from ecode.typed.walking import innermost_field, is_of_input, is_of_output
 from ecode.types import STRING, Pointer
+from morph.analysis.assignments import is_trap
 from morph.analysis.marks import find_tested
-from morph.analysis.slots import FOR_NULLABLE_TWINS, Slot, list_prefixes, record_to_slots
+from morph.analysis.slots import FOR_NULLABLE_TWINS, Slot, list_prefixes, record_to_slots, slot_to_path
 from morph.chains.null_flags.places import is_of_record, place_to_slot
 from morph.effects import parameter_type, program_to_dependences
 from morph.refusals import find_refusal_at
@@ -57,11 +61,12 @@ def find_handwritten(
     A generated statement counts too if it writes a field that they use, or points to a variable of theirs. So does one
     that picks a single element among `null_elements` without a test: only a flag tells its null from those of its
     neighbours. And so does an expression such as `present(t) && t > 100 ? 212 : t * 1.8 + 32`, whose test does not
-    cover each use of the field.
+    cover each use of the field, and one that makes a plain number of the hidden count of a list.
     """
     tree = program.checked
     own = [] if program.source.startswith(FOR_NULLABLE_TWINS) else list(_list_handwritten(program, tree.body))
     own += [statement for statement in flat_statements(tree.body) if _joins_test(statement, tree.structs)]
+    own += [statement for statement in flat_statements(tree.body) if _takes_count(statement, tree.structs)]
     if null_elements:
         own += [statement for statement in flat_statements(tree.body) if _picks(program, statement, null_elements)]
     if not own:
@@ -76,6 +81,27 @@ def find_handwritten(
     used = {*(field_path(place) for place in reads if is_of_output(place)), *(p for s in own for p in list_written(s))}
     own += [other for other in flat_statements(tree.body) if any(overlaps(path, used) for path in list_written(other))]
     return frozenset(statement.at for statement in own), frozenset(path for one in own for path in list_written(one))
+
+
+def list_optional_inputs(program: Program, path: Path) -> set[Path]:
+    """List the inputs that hand-written statements read for a field in only one arm of an `if` with `else`, or of `?:`.
+
+    The other arm gives the field a value without them.
+    """
+    if ("else" not in program.source and "?" not in program.source) or path not in find_handwritten(program)[1]:
+        return set()
+    body = program.slices.sliced(path[:1]).body
+    return {read for node in walk(body) for read in _list_named(node)} - _list_needed(body)
+
+
+def _list_named(node: Typed) -> set[Path]:
+    return {slot_to_path(place_to_slot(node))} if isinstance(node, FieldOf) and is_of_record(node) else set()
+
+
+def _list_needed(node: Typed) -> set[Path]:
+    if isinstance(node, If | Choice) and node.otherwise is not None:
+        return _list_needed(node.condition) | (_list_needed(node.then) & _list_needed(node.otherwise))
+    return _list_named(node).union(*map(_list_needed, children(node)))
 
 
 def _list_handwritten(program: Program, statement: Statement) -> Iterator[Statement]:
@@ -93,6 +119,21 @@ def _joins_test(statement: Statement, structs: Structs) -> bool:
     values = (part for node in walk(statement) if isinstance(node, Assign) for part in walk(node.value))
     operands = (operand for part in values if isinstance(part, Logical) for operand in (part.left, part.right))
     return any(find_tested(operand, structs) for operand in operands)
+
+
+def _takes_count(statement: Statement, structs: Structs) -> bool:
+    def is_hidden_count(node: Typed) -> bool:
+        if not (isinstance(node, FieldOf) and node.name in structs[node.struct].controls and is_of_record(node)):
+            return False
+        return any(field.name == node.name and field.notes.hidden for field in structs[node.struct].fields)
+
+    for node in walk(statement):
+        if isinstance(node, Assign) and isinstance(to := node.place, FieldOf):
+            parts = list(walk(node.value))
+            has_choice = any(isinstance(part, Choice) and not is_trap(part.otherwise) for part in parts)
+            if to.name not in structs[to.struct].controls and not has_choice and any(map(is_hidden_count, parts)):
+                return True
+    return False
 
 
 def _picks(program: Program, statement: Statement, slots: frozenset[Slot]) -> bool:

@@ -119,7 +119,7 @@ def explain_key(path: str | None, *, is_null: bool) -> PbioError:
     )
     if is_null:
         return PbioError("PBIO_UNEXPECTED_NULL", "a key of the map is null", field=path, hint=hint)
-    return PbioError("PBIO_VALUE_BEYOND_TYPE", "the list that becomes a map has a key twice", field=path, hint=hint)
+    return PbioError("PBIO_VALUE_BEYOND_TYPE", "the map that a step makes has a key twice", field=path, hint=hint)
 
 
 def beyond_to_text(want: pa.DataType) -> tuple[str, str]:

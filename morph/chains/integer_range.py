@@ -182,9 +182,10 @@ class _Checker:
         if _is_unsigned_variable(node.place):
             return replace(node, place=self.visit(node.place), value=self._let_wrap(node.value))
         before: list[Expression] = []
+        value = self.traps.keep(self.visit(node.value), before) if has_assignment(node.value) else node.value
         place = self._fix_place(node.place, before)
         old = self.traps.keep(Read(node.at, type_, place), before)
-        result = Arithmetic(node.at, common, node.op, _convert(old, common), node.value)
+        result = Arithmetic(node.at, common, node.op, _convert(old, common), value)
         checked = self._check_assignment(Assign(node.at, type_, place, _convert(result, type_), node.resizes))
         return Sequence(node.at, type_, (*before, checked), old) if node.is_old else _after(before, checked)
 
@@ -280,17 +281,19 @@ class _Checker:
         if is_sum(given) and not given.is_cast and (is_stored or (is_signed(given.type) and given is not value)):
             own = limits(given.type)
             wanted = room if type_.size <= given.type.size else (max(room[0], own[0]), min(room[1], own[1]))
-            tested = self._test_sum(given, wanted, is_stored)
+            tested = self._test_sum(given, wanted, is_stored, type_ if type_.size == given.type.size else None)
             return tested._replace(value=value if tested.value is given else _convert(tested.value, type_))
         checked = self.visit(given, is_stored=is_stored) if is_stored else self._let_wrap(given)
-        if has_only_bits_of(given, room):
+        if has_only_bits_of(given, room) or _is_shifted(given):
             return _Tested(value if checked is given else _convert(checked, type_), [], [])
         before: list[Expression] = []
         kept = self.traps.keep(checked, before)
         return _Tested(_convert(kept, type_), before, self._test_range(kept, find_range(given), room))
 
-    def _test_sum(self, node: Arithmetic | Negate, room: tuple[int, int], is_stored: bool) -> _Tested:
-        """Test whether the true result of a sum is in a range."""
+    def _test_sum(
+        self, node: Arithmetic | Negate, room: tuple[int, int], is_stored: bool, read_as: Basic | None = None
+    ) -> _Tested:
+        """Test whether the true result of a sum is in a range. Its bits may be `read_as` a type of another sign."""
         visit = partial(self.visit, is_stored=is_stored)
         ranges: list[Range] = []
         reach = _find_true_range(node, ranges)
@@ -302,11 +305,12 @@ class _Checker:
             wide = self.traps.keep(_widen(kept, INT64, self._at), before)
             return _Tested(kept, before, self._test_range(wide, reach, room))
         # A result that has wrapped is off by a multiple of 2**bits, which is far more than any rounding.
-        at, result = self._at, self.traps.keep(kept, before)
+        at, type_ = self._at, read_as or node.type
+        result = self.traps.keep(_convert(kept, type_), before)
         error = Arithmetic(at, FLOAT64, "-", _widen(kept, FLOAT64, at), Convert(at, FLOAT64, result))
         half = 2 ** (8 * node.type.size - 1)
         is_near = self._test_range(self.traps.keep(error, before), (-2 * half, 2 * half), (-half, half))
-        return _Tested(result, before, [*is_near, *self._test_range(result, limits(node.type), room)])
+        return _Tested(result, before, [*is_near, *self._test_range(result, limits(type_), room)])
 
     def _test_quotient(self, node: Arithmetic, is_stored: bool) -> _Tested:
         """Only the least number divided by -1 overflows."""
@@ -409,6 +413,14 @@ def _is_integer(type_: Basic) -> bool:
 
 def _is_boolean(place: Place) -> bool:
     return isinstance(place.type, Basic) and place.type.kind is Kind.BOOLEAN
+
+
+def _is_shifted(value: Expression) -> bool:
+    """Whether a value is bits that are shifted to the left, or has such a part, as `high << 8 | low` has."""
+    value = _unconverted(value)
+    if isinstance(value, Arithmetic) and value.op in ("|", "^"):
+        return _is_shifted(value.left) or _is_shifted(value.right)
+    return isinstance(value, Arithmetic) and value.op == "<<"
 
 
 def _is_unsigned_variable(place: Place) -> bool:

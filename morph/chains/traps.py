@@ -19,7 +19,7 @@ from ecode.typed import (
     ValueType,
     Variable,
 )
-from ecode.types import INT32, Basic
+from ecode.types import INT32
 from morph.refusals import TRAP, remark
 from morph.units import Path
 
@@ -54,10 +54,10 @@ class Traps:
         return Local(self.at, type_, self._variables[-1])
 
     def keep(self, value: Expression, before: list[Expression]) -> Expression:
-        """Return what reads a number any number of times. It is computed once, by a further expression in `before`."""
+        """Return what reads a value any number of times. It is computed once, by a further expression in `before`."""
         if isinstance(value, Constant) or (isinstance(value, Read) and value.at == self.at):
             return value
-        assert isinstance(value.type, Basic)
+        assert value.type is not None
         kept = self.declare(value.type)
         before.append(Assign(self.at, value.type, kept, value))
         return Read(self.at, value.type, kept)

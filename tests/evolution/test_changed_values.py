@@ -378,3 +378,19 @@ def test_no_assignment_makes_a_float32_infinite(tmp_path, text):
     with pbio.open_writer(tmp_path / "1.ffs", pbio.evolve(old, {"r": {"y": "float64"}}, text)) as writer:
         writer.write([{"y": 2.0}, {"y": 1e300}])
     assert list(pbio.read(tmp_path, readerFormat=old, mode="DROPMALFORMED")) == [{"x": 2.0}]
+
+
+@pytest.mark.parametrize(
+    ("made", "given", "text", "expected"),
+    [
+        ("int64", "uint64", "old.x = new.a - new.b;", -2),
+        ("uint16", "uint16", "old.x = (new.a << 14) | (new.b >> 1);", 16387),
+        ("int32", "int32", "int v[1]; int *p = v; *p++ += new.a; old.x = v[0];", 5),
+        ("int32", "int32", "old.x = new.a; old.x -= old.x++;", 1),
+    ],
+)
+def test_right_arithmetic_passes_the_checks(tmp_path, made, given, text, expected):
+    old = {"r": {"x": made}}
+    with pbio.open_writer(tmp_path / "1.ffs", pbio.evolve(old, {"r": {"a": given, "b": given}}, text)) as writer:
+        writer.write({"a": 5, "b": 7})
+    assert list(pbio.read(tmp_path, readerFormat=old)) == [{"x": expected}]

@@ -79,6 +79,9 @@ RESULTS = [
         INT,
         [3, 7, 0],
     ),
+    ("if (present(input.v) && present(input.v[0])) output.r = input.v[0] + input.v[1];", INT, [3, 0, None]),
+    ("int n; for (i = 0; i < input.v_count; n += 2, i++) ; output.r = n;", INT, [4, None, 4]),
+    ("while (i < input.v_count) output.r += input.v[i++];", INT, [3, None, None]),
     ("output.r = present(input.n) * input.n;", INT, [2, 0, 0]),
     ("if (present(input.n) && input.n > 1) output.r = 7; else output.r = input.n + input.id;", INT, [7, None, 3]),
     ("if (present(input.n) || present(input.id)) output.r = input.n * 2 + 32;", INT, [36, None, 32]),
@@ -223,3 +226,15 @@ def test_code_that_an_earlier_release_stored_reads_zero_until_it_is_replaced(tmp
     parent.submit(ROWS)
     with low.subscribe(start="earliest") as subscription:
         assert list_ids(subscription) == [2, 3, 3]
+
+
+def test_a_field_that_a_transform_never_writes_is_null_in_both_engines(tmp_path):
+    service = "double unused(double x)"
+    space = ChannelSpace.create(tmp_path, source=Source(services=[ecode.service(service, abs)]))
+    parent = space.create_channel("parent", COLUMNS)
+    code = {"transform": "{ output.id = input.id; return 1; }", "type": COLUMNS}
+    children = [space.derive_channel(f"c{len(some)}", parent, services=some, **code) for some in ([], [service])]
+    parent.submit(ROWS[0])
+    for child in children:
+        with child.subscribe(start="earliest") as subscription:
+            assert [event.values for event in subscription.events()] == [{**ROWS[1], "id": 1}]

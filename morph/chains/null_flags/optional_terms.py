@@ -9,6 +9,7 @@ Any other test only chooses a branch. After `if (present(t) && t > 100) return 0
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from ecode.typed import (
     Arithmetic,
@@ -20,17 +21,18 @@ from ecode.typed import (
     If,
     Logical,
     Not,
+    Place,
     Read,
     Return,
     Structs,
+    Target,
     Typed,
     TypedProgram,
     children,
-    walk,
+    rewritten,
 )
 from morph.analysis.marks import find_tested
-from morph.analysis.slots import Slot
-from morph.chains.null_flags.places import is_of_record, place_to_slot
+from morph.chains.null_flags.places import is_of_record
 
 
 def find_optional_terms(program: TypedProgram) -> frozenset[int]:
@@ -38,12 +40,12 @@ def find_optional_terms(program: TypedProgram) -> frozenset[int]:
     return frozenset(_find(program.body, frozenset(), program.structs))
 
 
-def _find(node: Typed, tested: frozenset[Slot], structs: Structs) -> Iterator[int]:
+def _find(node: Typed, tested: frozenset[Place], structs: Structs) -> Iterator[int]:
     match node:
         case Block():
             for statement in node.statements:
                 yield from _find(statement, tested, structs)
-                if isinstance(statement, If) and any(isinstance(part, Return) for part in walk(statement)):
+                if isinstance(statement, If) and _returns(statement.then):
                     tested |= _list_tested(statement.condition, structs)
             return
         case If() | Choice():
@@ -62,14 +64,25 @@ def _find(node: Typed, tested: frozenset[Slot], structs: Structs) -> Iterator[in
         yield from _find(child, tested, structs)
 
 
-def _list_tested(condition: Typed, structs: Structs) -> frozenset[Slot]:
-    """List the slots that a condition tests; none if it also looks at a value."""
+def _list_tested(condition: Typed, structs: Structs) -> frozenset[Place]:
+    """List the places that a condition tests; none if it also looks at a value."""
     if (test := find_tested(condition, structs)) is not None:
-        return frozenset([place_to_slot(test[0])])
+        return frozenset([_strip(test[0])])
     parts = (
         [_list_tested(part, structs) for part in children(condition)] if isinstance(condition, Logical | Not) else []
     )
     return frozenset().union(*parts) if all(parts) else frozenset()
+
+
+def _returns(branch: Typed) -> bool:
+    return any(map(_returns, branch.statements)) if isinstance(branch, Block) else isinstance(branch, Return)
+
+
+def _strip(place: Place) -> Place:
+    """Return a place in a form that is equal wherever it is written. A pointer stands for its target."""
+    if isinstance(place, Target) and isinstance(place.pointer, Read):
+        return _strip(place.pointer.place)
+    return rewritten(place, lambda node: replace(node, at=0))
 
 
 def _list_terms(node: Typed) -> Iterator[Typed]:
@@ -84,6 +97,6 @@ def _unconverted(node: Typed) -> Typed:
     return _unconverted(node.value) if isinstance(node, Convert) else node
 
 
-def _select(operands: Iterator[Typed], tested: frozenset[Slot]) -> Iterator[int]:
+def _select(operands: Iterator[Typed], tested: frozenset[Place]) -> Iterator[int]:
     places = (operand.place for operand in operands if isinstance(operand, Read) and is_of_record(operand.place))
-    return (place.at for place in places if place_to_slot(place) in tested)
+    return (place.at for place in places if _strip(place) in tested)

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace
+from functools import cached_property
 
 from ecode import Mode
 from ecode.in_a_row import EACH
@@ -108,7 +109,6 @@ class NullPlaces:
         self._is_filter = all(param.mode is not Mode.OUT for param in program.params)
         self.traps = Traps(program)
         self._flags: dict[Variable, Local] = {}
-        self._nodes = list(walk(program.body))
 
     def is_added(self, place: Place) -> bool:
         """Whether a place is a variable of a check or a flag, and so none of the program's own."""
@@ -220,13 +220,18 @@ class NullPlaces:
             return []
         return [assign(self._find_variable_flag(place), number(place.at, 0))]
 
+    @cached_property
+    def _pointing(self) -> list[AddressOf]:
+        return [node for node in walk(self.program.body) if isinstance(node, AddressOf) and not is_of_input(node.place)]
+
     def _is_read_by_pointer(self, holder: Holder) -> bool:
         """A pointer takes the flag that a variable has at that moment, so the variable must be final by then."""
-        pointing = [node for node in self._nodes if isinstance(node, AddressOf) and not is_of_input(node.place)]
+        if not (pointing := self._pointing):
+            return False
         if not isinstance(holder, Variable):
             fields = (innermost_field(node.place) for node in pointing if not isinstance(node.type.target, Ref))
             return any(field and field.name == holder[0] for field in fields)
-        writes = (node for node in self._nodes if isinstance(node, Assign | CompoundAssign | CopyRecord))
+        writes = (node for node in walk(self.program.body) if isinstance(node, Assign | CompoundAssign | CopyRecord))
         last = max((node.at for node in writes if find_holder(root(node.place)) is holder), default=0)
         return any(node.at < last for node in pointing if find_holder(root(node.place)) is holder)
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from dataclasses import replace
+from functools import cached_property
 
 from ecode.semantics.arithmetic import plain
 from ecode.typed import (
@@ -41,6 +42,7 @@ from ecode.typed import (
     Typed,
     Unset,
     Variable,
+    children,
     is_of_input,
     place_text,
     root,
@@ -126,7 +128,9 @@ class StatementWriter:
         nodes = list(walk(loop))
         if any(isinstance(n, Return | Goto) or (isinstance(n, Call) and not n.function.is_pure) for n in nodes):
             return None
-        counters = {v for node in nodes if isinstance(node, Loop) and node.step for v in _list_written(node.step)}
+        loops = [node for node in nodes if isinstance(node, Loop) and node.condition]
+        counters = {v for one in loops for v in _list_written(one) if v in _list_read(one.condition or one)}
+        counters -= self._read_after_loops
         own = counters | {node.variable for node in nodes if isinstance(node, Declare)}
         changed = own | set(_list_written(loop))
         steps: list[Expression] = [number(loop.at, 0)]
@@ -139,6 +143,18 @@ class StatementWriter:
                 return None
             steps += nulling
         return steps
+
+    @cached_property
+    def _read_after_loops(self) -> set[Variable]:
+        """The variables that are read outside any loop which changes them."""
+        found = set()
+        waiting: list[tuple[Typed, frozenset[Variable]]] = [(self._places.program.body, frozenset())]
+        for node, changed in waiting:  # grows while it is walked
+            if isinstance(node, Read) and (variable := _find_variable(node.place)) and variable not in changed:
+                found.add(variable)
+            inner = changed.union(_list_written(node)) if isinstance(node, Loop) else changed
+            waiting += [(child, inner) for child in children(node)]
+        return found
 
     # Nulls that would get lost in a whole structure or behind a pointer
 

@@ -15,9 +15,12 @@ import ecode
 from ecode.defaults import find_counted_bytes, stored_default
 from ecode.in_a_row import EACH, Inputs
 from ecode.interpreter.convert import NULL
+from ecode.passes.written_fields import written_fields
 from ecode.types import Array, Pointer, Record, Ref, Struct, Type, item_type
 from morph.chains.steps import ChainStep
 from morph.refusals import find_refusal
+from morph.twins import can_be_null
+from morph.units import Path, overlaps, record_to_fields
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.derivation import block_to_inputs
 from pbio_spark.engine.columns import Encoded, RecordRoute, hops_before, prepare_program
@@ -54,6 +57,15 @@ class PlainProgram:
         """What they need of the transforms before them."""
         programs = list(filter(None, (self.route.filter, self.route.transform)))
         return hops_before(programs, self.format.record, self.route, Names())
+
+    @cached_property
+    def unwritten(self) -> list[Path]:
+        """The fields that the transform never writes, and that are null for it, as they are in a kernel."""
+        if self.stage.output is None or self.route.reads_zero:
+            return []
+        written = written_fields(self.row.programs[-1].typed, "output")
+        fields = record_to_fields(self.stage.output.record).items()
+        return [path for path, field in fields if can_be_null(field) and not overlaps(path, written)]
 
     def __reduce__(self) -> tuple[object, ...]:
         return PlainProgram, (self.format, self.route, self.stage)  # the row is not pickled
@@ -108,7 +120,11 @@ class PlainProgram:
             outcome = self.row.run(inputs, statics, self.stage.work)
         if not outcome.passed:
             return None
-        return {} if self.stage.output is None else outcome.output
+        if self.stage.output is None:
+            return {}
+        for path in self.unwritten:
+            _replace(outcome.output, path, {path[-1]: None})
+        return dict(outcome.output)
 
 
 @contextmanager

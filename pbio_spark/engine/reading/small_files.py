@@ -36,7 +36,7 @@ class TaskReader:
         self._decoders: KeptDecoders = {}
         request = plan.selection.request
         is_ordered = request is not None and request.context.ordered
-        # State begins anew in each file, and the metadata column and the doubts about unsigned values name the file.
+        # State begins anew in each file, and the metadata column names the file.
         self._may_join = not (is_ordered or plan.selection.metadata_column)
 
     def read(

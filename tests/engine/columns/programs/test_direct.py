@@ -191,8 +191,8 @@ def test_the_programs_of_the_short_form_need_not_run(tmp_path: Path, nulls: str)
 def test_later_programs_see_these_nulls(tmp_path: Path) -> None:
     second = SECOND.replace("old.o = new.m;", "old.o = present(new.t) + 10 * present(new.m) + 100 * new.t;")
     old = chain(tmp_path, FIRST, second)
-    assert pb.read_arrow(tmp_path, readerFormat=old, columns=["o"])["o"].to_pylist() == [1101, 0]
-    test = "{ return !present(input.t) && input.t == 0 && !present(input.p.x); }"
+    assert pb.read_arrow(tmp_path, readerFormat=old, columns=["o"])["o"].to_pylist() == [1101, None]
+    test = "{ return !present(input.t) && !present(input.p.x); }"
     read = pb.read_arrow(tmp_path, readerFormat=old, columns=["id", "t"], filter=test)
     assert read.to_pylist() == [{"id": 2, "t": None}]
 

@@ -137,7 +137,7 @@ def test_steps_without_the_variable_of_elements_have_no_rows(tmp_path: Path) -> 
     ("where", "batches"),
     [
         ("{ return input.late > 1; }", [[], [2]]),
-        ("{ return input.late % 2 == 0; }", [[0, 1], [2]]),  # zero where it is absent
+        ("{ return input.late % 2 == 0; }", [[], [2]]),  # null where it is absent
         ("{ return !present(input.late) || input.late == 2; }", [[0, 1], [2]]),
         ('{ return input["word"] == "w2"; }', [[], [2]]),
     ],
@@ -163,8 +163,8 @@ def test_a_name_in_a_program_that_is_nearly_one_there_is_is_an_error_if_that_is_
     with pytest.raises(PbioError, match=r"PBIO_BAD_PROGRAM.*'tiem'") as caught:
         Stream(run, schema=schema, where=where).batch("time")
     assert "did you mean 'time'? onUnfilled=warn" in str(caught.value)
-    assert Stream(run, schema=schema, where=where, onUnfilled="warn").batch("time") == [1]
-    assert read(run, schema=schema, where=where, onUnfilled="ignore")["time"].to_pylist() == [1]
+    assert Stream(run, schema=schema, where=where, onUnfilled="warn").batch("time") == []
+    assert read(run, schema=schema, where=where, onUnfilled="ignore")["time"].to_pylist() == []
     with pytest.raises(PbioError, match=r"PBIO_BAD_PROGRAM.*'later'"):
         read(run, schema=schema, where="{ return present(input.later); }")
     said = r"'grid' is a global array of double, which a program for rows=steps(.|\n)*rows=elements"

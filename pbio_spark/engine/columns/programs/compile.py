@@ -175,7 +175,9 @@ def _compile_pipeline(
     # Statistics describe stored fields, and a program with state must see every record.
     excluding = NOTHING_EXCLUDED
     if first_written is not None and not transform_count and not program.initial:
-        excluding = program_to_block_filter(first_written, form, names)
+        # Flags of nulls hide the comparisons. But an added trap must end its record whether or not blocks are skipped.
+        has_traps = steps[0].program.source != first_written.source
+        excluding = program_to_block_filter(steps[0].program if has_traps else first_written, form, names)
     sources = tuple(declare_types(step.program.source, _output_type(step.program)) for step in steps)
     return Programs(form, program, tuple(step_names), sources, dict(binding.texts), excluding=excluding).with_block({})
 

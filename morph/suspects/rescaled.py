@@ -77,6 +77,8 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         self._kept, self._has_shipped = kept, has_shipped
         self._parameters = {".".join(place) for place, own in self.list_fields(Mode.PARAM).items() if is_float(own)}
         """Those that are floats, and so hardly stored numbers."""
+        self._has_cast = False
+        """Whether the current value has cast a stored number. A plain number that is added to it is then one too."""
         self._operator = "="
         """That by which a constant meets another amount."""
         self._stored_numbers = {*_list_roundings(text)}
@@ -199,7 +201,7 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         place = self.find_place(node.target) if isinstance(node, syntax.Assign) else ()
         if isinstance(node, syntax.Assign) and node.op in ("+", "-"):
             earlier, value = self.find_writes(place), node.value
-        self.has_corrected = False
+        self.has_corrected = self._has_cast = False
         amount = self.follow(value)
         is_product = isinstance(value, syntax.Binary) and value.op in ("*", "/")
         if self.loops and place and is_product and self.reads(value, place):  # once for each round
@@ -246,7 +248,7 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
                 return self._follow_checked(node)
             case syntax.Cast():
                 was_corrected, amount = self.has_corrected, self.follow(node.operand)
-                self.has_corrected = was_corrected
+                self.has_corrected, self._has_cast = was_corrected, self._has_cast or amount.is_stored
                 return Amount(self.text.quote(node), is_open=amount.is_open or amount.is_stored or bool(amount.factors))
             case syntax.Binary(op="%" | "&" | "|" | "^" | "<<" | ">>"):  # whose operands must stay integers
                 was_corrected, amount = self.has_corrected, super().follow(node)
@@ -320,6 +322,9 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
     def _apply(self, op: str, left: Amount, right: Amount) -> Amount:
         """The bytes of a wide decimal have no scale of their own, and `price % 100` may count cents."""
         if left.is_wide or right.is_wide or (op == "%" and None in (left.scale, right.scale)):
+            return Amount(join(op, left.term, right.term, None), is_open=True)
+        is_beside_cast = self._has_cast and (left.is_open or right.is_open) and not (left.is_stored or right.is_stored)
+        if op in ("+", "-") and is_beside_cast:
             return Amount(join(op, left.term, right.term, None), is_open=True)
         if op in COMPARISONS and not self._has_times:
             left, right = map(self._measure_parameter, (left, right))

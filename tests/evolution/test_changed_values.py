@@ -394,3 +394,13 @@ def test_right_arithmetic_passes_the_checks(tmp_path, made, given, text, expecte
     with pbio.open_writer(tmp_path / "1.ffs", pbio.evolve(old, {"r": {"a": given, "b": given}}, text)) as writer:
         writer.write({"a": 5, "b": 7})
     assert list(pbio.read(tmp_path, readerFormat=old)) == [{"x": expected}]
+
+
+def test_a_stored_step_may_add_a_plain_number_to_a_cast_decimal(tmp_path):
+    old = {"r": {"price": "decimal(10,2)"}}
+    new = {"r": {"price": "decimal(10,2)", "cents": "int32"}}
+    with pbio.open_writer(
+        tmp_path / "1.ffs", pbio.evolve(old, new, "old.price = (long) new.price + new.cents;")
+    ) as writer:
+        writer.write({"price": Decimal("1.25"), "cents": 5})
+    assert list(pbio.read(tmp_path, readerFormat=old)) == [{"price": Decimal("1.30")}]

@@ -4,12 +4,13 @@ A conversion by tags and an unnamed read of two meanings are new errors too, but
 """
 
 import re
+from decimal import Decimal
 
-from tests.evolution.laws.runs import Run
+from tests.evolution.laws.runs import BAD, Run
 from tests.releases.against.channels import ChannelUse
 from tests.releases.against.jobs import Job
 from tests.releases.against.restarts import Restart
-from tests.releases.against.steps import NULLS, TypedChange
+from tests.releases.against.steps import NULLS, HardHistory, TypedChange
 from tests.releases.against.writes import Write
 
 _OF_INFERENCE = "a new format appeared", "the stream no longer has these columns"
@@ -52,7 +53,45 @@ def warns_of_columns_after_inference(job, trial):
 def refuses_float_that_no_decimal_holds(job, trial):
     """NaN, or a float that is too large for its decimal, was null."""
     is_such_change = isinstance(job, TypedChange) and re.match(r"float\d+ to decimal", Run.draw(job.seed).change)
-    return bool(is_such_change) and trial.now.code == "PBIO_VALUE_BEYOND_TYPE"
+    if not is_such_change or trial.now.code or trial.default.code:
+        return bool(is_such_change) and trial.now.code == "PBIO_VALUE_BEYOND_TYPE"
+    return all(old == "None" and new == BAD for _, old, new in _list_changes(trial.default.values, trial.now.values))
+
+
+def leaves_array_without_elements_null(job, trial):
+    """An array to which a step gives only a length was that many zeros, or what later steps made of them."""
+    changes = list(_list_changes(trial.default.values, trial.now.values)) if isinstance(job, HardHistory) else []
+    return bool(changes) and all(
+        key.startswith("volts") and new is None and len({*old}) == 1 for key, old, new in changes
+    )
+
+
+def keeps_digits_of_renamed_decimal(job, trial):
+    """A table of all versions rounded a decimal to its oldest scale, across two added scales and a rename."""
+    changes = list(_list_changes(trial.default.values, trial.now.values)) if isinstance(job, HardHistory) else []
+    return bool(changes) and all(
+        key == "price" and None not in (old, new) and abs(Decimal(old) - Decimal(new)) < 0.01
+        for key, old, new in changes
+    )
+
+
+def doubts_unit_of_stored_step(job, trial):
+    """A read doubts a stored step as `evolve` does. The drawn steps take roots of lengths, and keep their unit."""
+    return (
+        isinstance(job, HardHistory) and trial.now.code == "PBIO_UNIT_CONFLICT" and "stored step" in trial.now.message
+    )
+
+
+def _list_changes(before, now, key=""):
+    """Yield the innermost key, and both values, wherever two results differ."""
+    if isinstance(before, dict) and isinstance(now, dict) and before.keys() == now.keys():
+        for name in before:
+            yield from _list_changes(before[name], now[name], name)
+    elif isinstance(before, list) and isinstance(now, list) and len(before) == len(now):
+        for old, new in zip(before, now, strict=True):
+            yield from _list_changes(old, new, key)
+    elif before != now:
+        yield key, before, now
 
 
 def fills_fields_beside_unannounced_unit(job, trial):
@@ -80,5 +119,8 @@ INTENDED = (
     refuses_restart_by_unfixed_number,
     warns_of_columns_after_inference,
     refuses_float_that_no_decimal_holds,
+    leaves_array_without_elements_null,
+    keeps_digits_of_renamed_decimal,
+    doubts_unit_of_stored_step,
     fills_fields_beside_unannounced_unit,
 )

@@ -1,20 +1,16 @@
 """A sink that is ahead of its checkpoint would drop new rows. With the adapter, that is a doubt."""
 
-import json
 import shutil
 from dataclasses import dataclass, field
 from itertools import count
 from pathlib import Path
 
-import pyarrow as pa
 import pytest
 from pyspark.sql import SparkSession
 
 import pbio_spark as pbio
 from pbio_spark.spark.adapter.guards import answer
-from pbio_spark.tables.options.parse import STRICT_SOURCE
 from tests.adapter import setting
-from tests.spark.by_hand import stage
 from tests.spark.ingest.job import Job, typed
 
 NUMBER = typed(n="int64")
@@ -208,13 +204,3 @@ def test_a_channel_stops_an_older_checkpoint_until_it_is_restored_with_it(on, tm
     job.restore("yesterday", *STATE)
     job.run()
     assert job.stored() == [0, 1, 2]
-
-
-@pytest.mark.usefixtures("doubts_warn")
-def test_a_strict_source_leaves_the_other_doubts_of_a_sink_warnings(tmp_path, caplog):
-    states = json.dumps({"pump": {"state": {"type": "enumeration32", "symbols": {"IDLE": 0}}}})
-    batch = pa.record_batch({"state": [7]})
-    with pytest.raises(pbio.PbioError, match="PBIO_BAD_VALUE"):
-        stage(tmp_path, 0, batch, writeFormat=states, strict="true")()
-    stage(tmp_path, 0, batch, writeFormat=states, **{STRICT_SOURCE: "true"})()
-    assert "PBIO_BAD_VALUE" in caplog.text

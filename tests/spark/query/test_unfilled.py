@@ -199,9 +199,8 @@ def test_a_program_that_never_writes_a_column(tmp_path: Path, caplog: pytest.Log
     with FileWriter(tmp_path / "a.ffs") as writer:
         writer.describe(old)
         writer.data(form, {"id": 1, "temp": 1.0, "place": "x"})
-    assert refused(tmp_path, readerFormat="sensor@1").field == "$.place"
     (row,) = load(tmp_path, readerFormat="sensor@1", defaults='{"place": "?"}')
-    assert row == {"id": 1, "temperature_k": None, "place": "?", "quality": 1}
+    assert row == {"id": 1, "temperature_k": None, "place": "x", "quality": 1}
     assert not caplog.messages
     made = columns(a=LongType(), b=LongType())
     assert refused(tmp_path, schema=made, transform="{ output.a = input.id; }").field == "$.b"

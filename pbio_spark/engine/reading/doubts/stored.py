@@ -14,7 +14,7 @@ from morph.effects import effect_at
 from morph.errors import MorphError
 from morph.shortform.recovery import recover_expressions
 from morph.suspects.find import Suspect, check_values, correct_expression, correct_program
-from morph.transforms import BY_NAME, Transform, TransformGraph
+from morph.transforms import BY_NAME, Transform, TransformGraph, find_stored_program
 from morph.units import Path, overlaps
 from pbio_spark.engine.reading.doubts.query import ReadQuery
 from pbio_spark.engine.reading.doubts.steps import spell_entry, with_other_entries
@@ -32,7 +32,11 @@ def find_stored_doubts(query: ReadQuery, taken: Transform) -> Iterator[StepDoubt
         return
     with suppress(MorphError):  # a route that needs the program reports it
         program = graph.program(step)
-        suspects = list(check_values("its program", program, has_shipped=True))
+        # Where readers mend a program, they may write its statements again without a cast.
+        stored = check_values("its program", find_stored_program(graph, step), has_shipped=True)
+        doubted = {concern.field for suspect in stored for concern in suspect.concerns}
+        found = check_values("its program", program, has_shipped=True) if stored else ()
+        suspects = [one for one in found if not one.concerns or doubted.intersection(c.field for c in one.concerns)]
         ecode, upgrade = correct_program(program, suspects), dict(step.upgrade)
         if taken.is_derived and upgrade:
             inverse = graph.program(step.invert())
@@ -53,7 +57,7 @@ def find_stored_doubts(query: ReadQuery, taken: Transform) -> Iterator[StepDoubt
 
 def _undoes_cast(graph: TransformGraph, step: Transform, path: Path) -> bool:
     """Whether the upgrade of a field reads what the step has cast. `evolve` stores the inverse of such an order."""
-    expressions = recover_expressions(graph.program(step))
+    expressions = recover_expressions(find_stored_program(graph, step))
     sources = effect_at(graph.effects((step.invert(),)), path).sources
     return any(_CAST.search(expressions.get(source, "")) for source in sources)
 

@@ -420,7 +420,7 @@ class _Analysis:
 
     def _computed(self, path: Path, assigned: Copy | Linear | None = None) -> Computed:
         from morph.analysis.dependences import slots_to_sources
-        from morph.chains.null_flags.handwritten import list_optional_inputs
+        from morph.handwritten import list_optional_inputs
 
         dependence, exact = program_to_dependences(self._program).fields[path], self._find_exact(path)
         of_parts = (source for part in self.parts.get(path, ()) for source in self.effects[part].sources)

@@ -30,7 +30,6 @@ from ecode.types import STRING, Record, Struct
 from morph.analysis.dependences import Dependences
 from morph.analysis.slots import Slot, list_fields, list_prefixes, locate_values, record_to_slots, slot_to_path
 from morph.chains.checks import add_checks
-from morph.chains.null_flags.handwritten import find_handwritten
 from morph.chains.null_flags.keeping import keep_nulls
 from morph.comparison.convertible import shape
 from morph.effects import (
@@ -45,6 +44,7 @@ from morph.effects import (
     program_to_dependences,
     programs_to_effects,
 )
+from morph.handwritten import find_handwritten
 from morph.refusals import NOT_NULLABLE, TRAP, remark
 from morph.shortform.recovered_fills import find_converted_bytes
 from morph.shortform.recovery import recover_expressions

@@ -34,9 +34,10 @@ from ecode.typed import (
     walk,
 )
 from ecode.types import STRING, Pointer, Record
+from morph.analysis.place_slots import is_of_record, place_to_slot
 from morph.analysis.slots import Slot, record_to_slots
 from morph.chains.null_flags.optional_terms import find_optional_terms
-from morph.chains.null_flags.places import Holder, NullPlaces, is_of_record, place_to_slot
+from morph.chains.null_flags.places import Holder, NullPlaces
 from morph.chains.null_flags.room import Room, find_holder, list_structs
 from morph.chains.null_flags.statements import StatementWriter
 from morph.effects import parameter_type

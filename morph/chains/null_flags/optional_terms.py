@@ -32,7 +32,7 @@ from ecode.typed import (
     rewritten,
 )
 from morph.analysis.marks import find_tested
-from morph.chains.null_flags.places import is_of_record
+from morph.analysis.place_slots import is_of_record
 
 
 def find_optional_terms(program: TypedProgram) -> frozenset[int]:

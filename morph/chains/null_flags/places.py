@@ -19,7 +19,6 @@ from dataclasses import replace
 from functools import cached_property
 
 from ecode import Mode
-from ecode.in_a_row import EACH
 from ecode.support.escaping import printable
 from ecode.typed import (
     AddressOf,
@@ -31,7 +30,6 @@ from ecode.typed import (
     Expression,
     FieldOf,
     Local,
-    Parameter,
     Place,
     Present,
     Read,
@@ -47,6 +45,7 @@ from ecode.typed import (
 )
 from ecode.typed.walking import innermost_field
 from ecode.types import INT32, STRING, Array, Pointer, Ref, Struct, dimensions
+from morph.analysis.place_slots import is_of_record, list_around, place_to_slot
 from morph.analysis.slots import Slot, list_prefixes
 from morph.chains.null_flags.nodes import any_of, assign, blank, negate, number, read
 from morph.chains.null_flags.room import Room, find_holder
@@ -55,34 +54,6 @@ from morph.refusals import NULL_IN
 
 type Holder = Variable | tuple[str, bool]
 """A variable; or the name of fields, and whether their elements are meant."""
-
-
-def place_to_slot(place: Place) -> Slot:
-    """Return the slot of a place in the parameter or variable that it is part of, or whose pointers lead to it."""
-    match place:
-        case FieldOf():
-            return (*place_to_slot(place.record), place.name)
-        case Element(array=Element() as row):
-            return place_to_slot(row)
-        case Element():
-            return (*place_to_slot(place.array), EACH)
-        case Target(pointer=Read(place=pointer)):
-            return place_to_slot(pointer)
-    return ()
-
-
-def list_around(place: Place) -> list[Place]:
-    """List a place and those that contain it or point to it, the outermost first."""
-    match place:
-        case FieldOf(record=outer) | Element(array=outer) | Target(pointer=Read(place=outer)):
-            return [*list_around(outer), place]
-    return [place]
-
-
-def is_of_record(place: Place) -> bool:
-    """Whether a place is in the arriving record."""
-    base = list_around(place)[0]
-    return isinstance(base, Parameter) and base.param.mode is Mode.IN
 
 
 class NullPlaces:

@@ -50,9 +50,10 @@ from ecode.typed import (
 )
 from ecode.typed.walking import has_effect
 from ecode.types import CHAR, INT32, INT64, STRING, Array, Basic, Ref, item_type
+from morph.analysis.place_slots import list_around, place_to_slot
 from morph.chains.null_flags.expressions import FlagWriter, or_else
 from morph.chains.null_flags.nodes import assign, number, read
-from morph.chains.null_flags.places import NullPlaces, list_around, place_to_slot
+from morph.chains.null_flags.places import NullPlaces
 
 
 class StatementWriter:

@@ -58,11 +58,15 @@ def refuses_float_that_no_decimal_holds(job, trial):
     return all(old == "None" and new == BAD for _, old, new in _list_changes(trial.default.values, trial.now.values))
 
 
-def leaves_array_without_elements_null(job, trial):
-    """An array to which a step gives only a length was that many zeros, or what later steps made of them."""
+def invents_no_elements(job, trial):
+    """An array to which a step gives only a length was that many zeros, or what later steps made of them.
+
+    It is now null, or has the stored values if both versions have it.
+    """
     changes = list(_list_changes(trial.default.values, trial.now.values)) if isinstance(job, HardHistory) else []
     return bool(changes) and all(
-        key.startswith("volts") and new is None and len({*old}) == 1 for key, old, new in changes
+        key.startswith("volts") and (old in (0, [0, 0]) or (new is None and len({*old}) == 1))
+        for key, old, new in changes
     )
 
 
@@ -119,7 +123,7 @@ INTENDED = (
     refuses_restart_by_unfixed_number,
     warns_of_columns_after_inference,
     refuses_float_that_no_decimal_holds,
-    leaves_array_without_elements_null,
+    invents_no_elements,
     keeps_digits_of_renamed_decimal,
     doubts_unit_of_stored_step,
     fills_fields_beside_unannounced_unit,

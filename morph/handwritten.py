@@ -43,8 +43,8 @@ from ecode.typed.walking import innermost_field, is_of_input, is_of_output
 from ecode.types import STRING, Pointer
 from morph.analysis.assignments import is_trap
 from morph.analysis.marks import find_tested
+from morph.analysis.place_slots import is_of_record, place_to_slot
 from morph.analysis.slots import FOR_NULLABLE_TWINS, Slot, list_prefixes, record_to_slots, slot_to_path
-from morph.chains.null_flags.places import is_of_record, place_to_slot
 from morph.effects import parameter_type, program_to_dependences
 from morph.refusals import find_refusal_at
 from morph.units import Path, overlaps

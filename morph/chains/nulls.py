@@ -263,7 +263,10 @@ class NullPropagation:
         read = program_to_dependences(self._program).fields[path].read
         arrays = (slot[:-1] for slot in read if slot[-1] == EACH)
         pointers = {slot for slot in arrays if (field := inputs.get(slot_to_path(slot))) and is_array_pointer(field)}
-        return pointers if pointers and path in recover_expressions(self._program) else set()
+        if not pointers or path in recover_expressions(self._program):
+            return pointers
+        tested = program_to_dependences(self._program).fields[path].tested
+        return set() if path in self._own_fields else pointers - tested
 
     def _find_counted(self, slots: Collection[Slot]) -> set[Slot]:
         """Find the outermost arrays whose hidden counts are among some slots. What has such a length has their null."""

@@ -7,7 +7,7 @@ it is null if any operand is.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from functools import lru_cache
 
 from ecode import Mode, Program
@@ -64,22 +64,23 @@ def find_handwritten(
     cover each use of the field, and one that makes a plain number of the hidden count of a list.
     """
     tree = program.checked
+    statements = list(flat_statements(tree.body))
     own = [] if program.source.startswith(FOR_NULLABLE_TWINS) else list(_list_handwritten(program, tree.body))
-    own += [statement for statement in flat_statements(tree.body) if _joins_test(statement, tree.structs)]
-    own += [statement for statement in flat_statements(tree.body) if _takes_count(statement, tree.structs)]
+    own += [statement for statement in statements if _joins_test(statement, tree.structs)]
+    own += [statement for statement in statements if _takes_count(statement, tree.structs)]
     if null_elements:
-        own += [statement for statement in flat_statements(tree.body) if _picks(program, statement, null_elements)]
+        own += [statement for statement in statements if _picks(program, statement, null_elements)]
     if not own:
         return frozenset(), frozenset()
     variables = {node.variable for statement in own for node in walk(statement) if isinstance(node, Local)}
-    own += [other for other in flat_statements(tree.body) if pointed_variables(other) & variables]
+    own += [other for other in statements if pointed_variables(other) & variables]
 
     def list_written(statement: Statement) -> Iterator[Path]:
         return (path for node in walk(statement) for path in written_paths(node, tree.structs))
 
     reads = (node.place for statement in own for node in walk(statement) if isinstance(node, Read))
     used = {*(field_path(place) for place in reads if is_of_output(place)), *(p for s in own for p in list_written(s))}
-    own += [other for other in flat_statements(tree.body) if any(overlaps(path, used) for path in list_written(other))]
+    own += [other for other in statements if any(overlaps(path, used) for path in list_written(other))]
     return frozenset(statement.at for statement in own), frozenset(path for one in own for path in list_written(one))
 
 
@@ -141,8 +142,13 @@ def _picks(program: Program, statement: Statement, slots: frozenset[Slot]) -> bo
     nodes = list(walk(statement))
     elements = (node for node in nodes if isinstance(node, Element) and isinstance(node.index, Constant))
     picked = {place_to_slot(element) for element in elements if is_of_input(element)} & slots
-    operands = program_to_dependences(program).statements if picked else {}
-    return not picked <= {slot for node in nodes if node.at in operands for slot in operands[node.at].tested}
+    return not _tests_all(program, nodes, picked)
+
+
+def _tests_all(program: Program, nodes: Iterable[Typed], slots: set[Slot]) -> bool:
+    """Whether the nodes of a statement test each of some slots for null."""
+    operands = program_to_dependences(program).statements if slots else {}
+    return slots <= {slot for node in nodes if node.at in operands for slot in operands[node.at].tested}
 
 
 def _is_handwritten(program: Program, node: Typed) -> bool:
@@ -180,7 +186,4 @@ def _ignores_null(program: Program, statement: Statement) -> bool:
     reads = (node for node in nodes if isinstance(node, Read) and node.type != STRING)
     places = (node.place for node in reads if not isinstance(node.type, Pointer) and is_of_record(node.place))
     nullable = {slot for place in places for slot in list_prefixes(place_to_slot(place)) if slots.get(slot)}
-    if not nullable:
-        return False
-    operands = program_to_dependences(program).statements
-    return not nullable <= {slot for node in nodes if node.at in operands for slot in operands[node.at].tested}
+    return not _tests_all(program, nodes, nullable)

@@ -15,7 +15,8 @@ from ecode.semantics.arithmetic import limits, plain
 from ecode.syntax_to_typed.calls import call
 from ecode.syntax_to_typed.context import Context
 from ecode.syntax_to_typed.conversions import number_type
-from ecode.typed import AddressOf, Compare, Constant, Element, Expression, FieldOf, Place
+from ecode.typed import AddressOf, Compare, Constant, Expression, Place
+from ecode.typed.walking import innermost_field
 from ecode.types import CHAR, INT32, INT64, STRING, Array
 
 _FUNCTIONS = {function.name: function for function in library.functions(("string.h", "text.h"))}
@@ -50,7 +51,6 @@ def _to_string(context: Context, node: Expression) -> Expression:
 
 
 def _find_logical(context: Context, place: Place) -> str | None:
-    while isinstance(place, Element):
-        place = place.array
-    field = context.structs[place.struct].find(place.name) if isinstance(place, FieldOf) else None
+    named = innermost_field(place)
+    field = None if named is None else context.structs[named.struct].find(named.name)
     return None if field is None else field.notes.logical

@@ -62,6 +62,7 @@ from ecode.typed import (
 from ecode.typed.walking import has_assignment, is_of_output, with_children
 from ecode.types import FLOAT64, INT32, INT64, UINT8, Basic, Kind
 from morph.analysis.ranges import Range, combine, find_limits, find_range, has_only_bits_of, is_sum, is_within
+from morph.chains.null_flags.nodes import after
 from morph.chains.traps import Traps
 from morph.refusals import ASSIGNED_MISFIT, RETURN_MISFIT, WRAPS, find_refusal
 from morph.units import Path, overlaps
@@ -187,7 +188,7 @@ class _Checker:
         old = self.traps.keep(Read(node.at, type_, place), before)
         result = Arithmetic(node.at, common, node.op, _convert(old, common), value)
         checked = self._check_assignment(Assign(node.at, type_, place, _convert(result, type_), node.resizes))
-        return Sequence(node.at, type_, (*before, checked), old) if node.is_old else _after(before, checked)
+        return Sequence(node.at, type_, (*before, checked), old) if node.is_old else after(before, checked)
 
     def _fix_place[N: Typed](self, node: N, before: list[Expression]) -> N:
         """Return a place that can be evaluated twice."""
@@ -241,7 +242,7 @@ class _Checker:
         if name not in self._pending:
             self._pending[name] = self.traps.declare(INT32), self._add_trap(node, name, reason)
         is_wrong = Assign(self._at, INT32, self._pending[name][0], Not(self._at, INT32, self._join(tested.tests)))
-        return replace(node, value=_after([*tested.before, is_wrong], tested.value))
+        return replace(node, value=after([*tested.before, is_wrong], tested.value))
 
     def _correct(self, node: Assign | CopyRecord | Unset) -> Expression:
         """Forget that a field was wrong, where it gets another value."""
@@ -251,8 +252,8 @@ class _Checker:
         flags = (flag for name, (flag, _) in self._pending.items() if name[: len(path)] == path)
         resets = tuple(Assign(self._at, INT32, flag, zero) for flag in flags)
         if resets and isinstance(node, Assign):
-            return replace(node, value=_after(resets, node.value))
-        return _after(resets, node)
+            return replace(node, value=after(resets, node.value))
+        return after(resets, node)
 
     def check_returns[N: Typed](self, node: N) -> N:
         """Check the fields that wait for the end before each `return`."""
@@ -344,9 +345,9 @@ class _Checker:
 
     def _require(self, tested: _Tested, node: Typed, name: Path, reason: str) -> Expression:
         if not tested.tests:
-            return _after(tested.before, tested.value)
+            return after(tested.before, tested.value)
         check = self.traps.require(self._join(tested.tests), self._add_trap(node, name, reason))
-        return _after([*tested.before, check], tested.value)
+        return after([*tested.before, check], tested.value)
 
     def _add_trap(self, node: Typed, name: Path, reason: str) -> Expression:
         return self.traps.add(name, f"{reason} in line {bisect(self._line_ends, node.at) + 1}")
@@ -437,10 +438,6 @@ def _keeps_low_bits(cast_to: Basic, type_: Basic) -> bool:
 
 def _convert(value: Expression, type_: Basic) -> Expression:
     return value if value.type == type_ else Convert(value.at, type_, value)
-
-
-def _after(before: Collection[Expression], value: Expression) -> Expression:
-    return Sequence(value.at, value.type, tuple(before), value) if before else value
 
 
 def _unconverted(operand: Expression) -> Expression:

@@ -324,8 +324,10 @@ class NullPropagation:
         strict = self._guarded.statements[at].strict
         effects = (effect_at(self._before, slot_to_path(slot)) for slot in strict)
         is_dropped = any(isinstance(effect, Unwritten) and effect.default is None for effect in effects)
-        return None if is_dropped else _NONE if self._is_handwritten(at) else self._select_nullable(strict)
+        return None if is_dropped else _NONE if at in self._handwritten else self._select_nullable(strict)
 
-    def _is_handwritten(self, at: int) -> bool:
+    @cached_property
+    def _handwritten(self) -> frozenset[int]:
+        """The places in the text of all parts of the hand-written statements."""
         statements = flat_statements(self._running.checked.body) if self._own_statements else ()
-        return any(node.at == at for outer in statements if outer.at in self._own_statements for node in walk(outer))
+        return frozenset(node.at for outer in statements if outer.at in self._own_statements for node in walk(outer))

@@ -51,9 +51,8 @@ def _mend_steps(
         read = effect_at(programs_to_effects([program]), path).sources
         origins = [origin for origin in read if (earlier := field_at(source, origin)) and earlier.notes.symbols]
         text = program.source.replace(refusal, f"{number};") if origins and is_ordered else program.source
-        for origin in (
-            origins if step.is_own and not is_ordered else ()
-        ):  # The reader's own step was written for its type.
+        # The reader's own step was written for its type.
+        for origin in origins if step.is_own and not is_ordered else ():
             last_case = rf"\(unsigned \w+\) \S*\b{re.escape(origin[-1])}\b\S* == \d+ \? \d+ : "
             text = re.sub(
                 rf"({last_case}){number};$", r"\g<1>" + refusal.replace("\\", r"\\"), text, flags=re.MULTILINE

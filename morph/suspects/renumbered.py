@@ -273,7 +273,7 @@ def _correct(
     choices = "".join(f"{text.quote(read).text} == {before} ? {after} : " for before, after in results.items())
     name = site.declarator.name if isinstance(site, syntax.InitDeclarator) else text.quote(site.target).text
     names = [node for node in walk_syntax(text.body) if isinstance(node, syntax.Name) and node.name == name]
-    is_tested = any(node in _list_tested(text) for node in names)
+    is_tested = any(node in names for node in _list_tested(text))
     if is_tested and not any(isinstance(part, syntax.Index) for part in walk_syntax(read)):
         site = write.node
     assert site.value is not None

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import fields, replace
+from dataclasses import replace
 from typing import TypeAlias
 
 from ecode.syntax import tree as syntax
@@ -21,6 +21,7 @@ from ecode.types import Array, Field, Record
 from morph.comparison.convertible import DECIMAL
 from morph.shortform.exact import ROUNDINGS
 from morph.shortform.numbers import count_decimals
+from morph.suspects.lines import list_children
 from morph.suspects.quantities import Quantity
 from morph.units import Path, field_at, record_to_fields, record_to_leaves
 
@@ -108,7 +109,8 @@ class UnitFlow:
             case syntax.InitDeclarator() if node.value is not None:
                 self._assign(syntax.Name(node.at, 1, node.declarator.name), "", node.value)
             case _:
-                self._follow_children(node)
+                for child in list_children(node):
+                    self.follow(child)
         return None
 
     def _compute(self, op: str, left: syntax.Node, right: syntax.Node) -> Value:
@@ -139,13 +141,6 @@ class UnitFlow:
         path = start + place[1:]
         beside = (field.type for own, field in record_to_fields(record).items() if own[:-1] == path[:-1])
         return bool(path) and any(isinstance(type_, Array) and path[-1] in type_.dims for type_ in beside)
-
-    def _follow_children(self, node: syntax.Node) -> None:
-        for attribute in fields(node):
-            held = getattr(node, attribute.name)
-            for child in held if isinstance(held, tuple) else (held,):
-                if isinstance(child, syntax.Node):
-                    self.follow(child)
 
     def _read(self, place: Path) -> Value:
         if place[0] in self._inputs:

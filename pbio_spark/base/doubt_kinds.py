@@ -92,8 +92,6 @@ class DoubtKind(Enum):
         "Use the spelling or the entry in the hint.",
     )
 
-    # Values
-
     # Sinks of streams
     CHECKPOINT_BEHIND_TABLE = DoubtRow(
         DoubtSubject.STREAMS,

@@ -8,6 +8,6 @@ expression that says whether it is. If a record may lack `celsius`:
 
 `keeping.keep_nulls` is the entry. `statements` and `expressions` rewrite the tree, and `places` knows where a null is
 found and where one can be stored. `optional_terms` finds the few nulls that count as zero.
-`room` then adds the marks that the record types lack. In a step, `morph.handwritten` tells
-such code from the statements that `changes` generate, whose nulls `chains.nulls` traces without flags.
+`room` then adds the marks that the record types lack. In a step, `morph.handwritten` tells such code from the
+statements that `changes` generate, whose nulls `chains.nulls` traces without flags.
 """

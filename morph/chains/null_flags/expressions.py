@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import fields, replace
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 from ecode.typed import (
@@ -26,13 +26,13 @@ from ecode.typed import (
     Read,
     Sequence,
     Target,
-    Typed,
     Unset,
     children,
     is_of_input,
     place_text,
     root,
 )
+from ecode.typed.walking import with_children
 from ecode.types import INT32, STRING, Basic, Pointer, Ref
 from morph.chains.null_flags.nodes import after, any_of, assign, blank, branch, negate, number, read, to_bit
 from morph.chains.null_flags.places import NullPlaces
@@ -128,15 +128,14 @@ class FlagWriter:
     # Operations
 
     def _combine(self, node: Expression, operands: list[Flagged[Expression]]) -> Flagged[Expression]:
-        operands = self._order(operands, is_changing=any(map(self._places.has_effect, _list_operands(node))))
-        steps = tuple(step for operand in operands for step in operand.steps)
-        rebuilt = _replace_operands(node, iter(operand.node for operand in operands))
-        return Flagged(steps, any_of(operand.flag for operand in operands), rebuilt)
-
-    def _order(self, operands: list[Flagged[Expression]], *, is_changing: bool) -> list[Flagged[Expression]]:
         """The effects of operands happen once and in their order, whichever operand is null."""
         is_plain = all(operand.flag is None and not operand.steps for operand in operands)
-        return operands if is_plain or not is_changing else list(map(self._keep, operands))
+        if not is_plain and any(map(self._places.has_effect, _list_operands(node))):
+            operands = list(map(self._keep, operands))
+        steps = tuple(step for operand in operands for step in operand.steps)
+        values = (operand.node for operand in operands)
+        rebuilt = with_children(node, lambda _: next(values))
+        return Flagged(steps, any_of(operand.flag for operand in operands), rebuilt)
 
     def _keep(self, value: Flagged[Expression]) -> Flagged[Expression]:
         """Put a value and its flag into variables, unless no effect can change them."""
@@ -268,16 +267,6 @@ class FlagWriter:
 def _list_operands(node: Expression) -> list[Expression]:
     operands: list[Any] = list(children(node))
     return operands
-
-
-def _replace_operands(node: Expression, operands: Iterator[Expression]) -> Expression:
-    changes: dict[str, Any] = {}
-    for field in fields(node):
-        if isinstance(value := getattr(node, field.name), Typed):
-            changes[field.name] = next(operands)
-        elif isinstance(value, tuple):
-            changes[field.name] = tuple(next(operands) for _ in value)
-    return replace(node, **changes)
 
 
 def _list_ways(place: Place) -> Iterator[Expression]:

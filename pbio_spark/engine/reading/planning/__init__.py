@@ -10,5 +10,4 @@ prune     drops the columns and rows that a query does not need
 
 `table_type` infers the columns if the reader names none. `entry_hints` suggests transforms for formats that are
 rejected or do not merge, and `time_hint` for the times of earlier releases.
-
 """

@@ -102,7 +102,7 @@ class PlainProgram:
     def event(self, record: bytes, given: Mapping[str, Any], statics: Statics | None) -> dict[str, Any] | None:
         """The result of one event: the transform's values, or an empty dict without a transform; None if the event is
         left out. Raises ecode.Trap, ecode.ParameterError and PbioError, with the state unchanged."""
-        values: dict[str, Any] = decode(self.format, record, text=None)
+        values: dict[str, Any] = decode(self.format, record, text=None, empty=True)
         seen: list[dict[str, Any]] = []
         for hop in self.hops:
             new, old = hop.program.params

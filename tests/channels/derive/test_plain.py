@@ -6,6 +6,7 @@ import pickle
 import random
 from typing import Any
 
+import pyarrow as pa
 import pytest
 
 import ecode
@@ -64,3 +65,16 @@ def test_a_deriver_travels_after_it_has_run(space: ChannelSpace) -> None:
     base.channel("base").submit([{"n": 1, "x": -2.0, "s": "a"}], producer="p")
     assert len(values(derived)) == 1
     assert pickle.loads(pickle.dumps(base._deriver)).source.name == base.source.name
+
+
+@pytest.mark.more
+@pytest.mark.parametrize("services", [[], ["double unused(double x)"]], ids=["kernel", "interpreter"])
+def test_an_empty_list_is_no_null(space: ChannelSpace, services: list[str]) -> None:
+    source = ChannelSpace.open(space.root, source=Source(services=[UNUSED]))
+    counted = source.create_channel("counted", {"r": {"id": "int32", "n": "int32", "v": "int32[n]"}})
+    masked = source.create_channel("masked", pa.schema({"id": pa.int32(), "v": pa.list_(pa.int32())}))
+    code = {"filter": "{ return present(input.v); }", "services": services}
+    derived = [source.derive_channel(f"some-{base.name}", base.name, **code) for base in (counted, masked)]
+    counted.submit([{"id": 1, "n": 0, "v": []}, {"id": 2, "n": 1, "v": [7]}])
+    masked.submit([{"id": 1, "v": []}, {"id": 2, "v": [7]}, {"id": 3, "v": None}])
+    assert [[event.values["id"] for event in everything(one)] for one in derived] == [[1, 2], [1, 2]]

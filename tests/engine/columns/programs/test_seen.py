@@ -134,7 +134,7 @@ def test_random_filters_are_those_of_plain_python_over_the_rows(data: st.DataObj
     parts.append(data.draw(st.sampled_from(fields)))
     keep = "{ return " + data.draw(st.sampled_from((" || ", " && "))).join(parts) + "; }"
     program = keep_nulls(ecode.compile(keep, [ecode.Param("input", record)]), lambda _slot: True)
-    whole = [decode(form, encode(form, value), text=None) for value in values]
+    whole = [decode(form, encode(form, value), text=None, empty=True) for value in values]
     expected = []
     for number, value in enumerate(whole):
         if program.run({"input": _fitted(value, program.params[0].type)}).returned:

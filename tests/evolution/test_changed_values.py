@@ -262,7 +262,7 @@ def test_a_derived_channel_gets_no_wrapped_value(tmp_path, caplog, services):
 
 
 @pytest.mark.more
-@pytest.mark.skipif(not LONG, reason="it compiles for ten seconds")
+@pytest.mark.skipif(not LONG, reason="it compiles for most of a minute")
 def test_checks_make_no_step_too_large_for_its_kernel(folder):
     old, new = evolve_by("old.x += new.x * new.x;" * 800, typed("int16"), typed("int32"))
     send(folder, [6, 7], new)

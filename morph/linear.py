@@ -11,15 +11,19 @@ int16
 from __future__ import annotations
 
 import math
+import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 from fractions import Fraction
 from functools import lru_cache
-from itertools import pairwise, takewhile
+from itertools import takewhile
 from typing import Literal, TypeAlias
 
 from ecode.semantics.arithmetic import Number, is_floating, limits, plain
 from ecode.types import FLOAT32, FLOAT64, Basic, Kind
+
+LARGEST = {FLOAT32: (2 - 2.0**-23) * 2.0**127, FLOAT64: sys.float_info.max}
+"""The greatest finite number of each float."""
 
 _DIGITS = {4: 24, 8: 53}
 _BITS = {Kind.CHAR, Kind.ENUMERATION, Kind.UNSIGNED}
@@ -93,14 +97,26 @@ def casts_to_float32(operations: Operations) -> bool:
     return any(operation.is_cast and operation.type == FLOAT32 for operation in operations)
 
 
-def may_overflow_float32(operations: Operations) -> bool:
-    """Whether a finite number may become infinite in 32 bits, although no cast asks for that."""
-    if not operations or casts_to_float32(operations) or not is_floating(operations[-1].type):
-        return False
-    return any(
-        operation.type == FLOAT32 and (operation.op != "as" or before.type == FLOAT64)
-        for before, operation in pairwise(operations)
-    )
+def list_overflows(operations: Operations) -> frozenset[Basic]:
+    """List the floats in which a finite number may become an infinite result, although no cast asks for that."""
+    overflows = set[Basic]()
+    largest = LARGEST.get(operations[0].type, 2.0**64) if operations else 0
+    for step in operations[1:]:
+        size = abs(step.constant)
+        if step.type not in LARGEST:
+            overflows.clear()
+            largest = 2.0**64
+            continue
+        if step.op == "/":
+            largest = largest / size if size else math.inf
+        elif step.op != "as":
+            largest = largest * size if step.op == "*" else largest + size
+        if largest > LARGEST[step.type]:
+            overflows.add(step.type)
+        if overflows and (step.is_cast or not math.isfinite(size) or (step.op == "/" and not size)):
+            return frozenset()
+        largest = min(largest, LARGEST[step.type])
+    return frozenset(overflows)
 
 
 @lru_cache(maxsize=1 << 10)

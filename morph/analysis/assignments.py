@@ -432,7 +432,7 @@ def find_linear(value: Expression) -> tuple[Place, Operations] | None:
             return None
     if not math.isfinite(operation.constant) or (operation.op in "*/" and not operation.constant):
         return None
-    if isinstance(value, Arithmetic | Negate) and value.is_cast and not is_floating(value.type):
+    if isinstance(value, Arithmetic | Negate) and value.is_cast:
         operation = replace(operation, is_cast=True)
     linear = find_linear(inner)
     return linear and (linear[0], (*linear[1], operation))

@@ -23,19 +23,19 @@ from itertools import pairwise
 
 import ecode
 from ecode.support.remedies import Remedies, Remedy
-from ecode.types import FLOAT32, FLOAT64, Kind, Record, Struct
+from ecode.types import FLOAT32, Kind, Record, Struct
 from morph.analysis.slots import FOR_NULLABLE_TWINS
 from morph.chains.record_route import ColumnGapError, NamedProgram, RecordRoute
 from morph.chains.stored_range import needs_check
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Linear, effect_to_assignment, parameter_type
 from morph.grafts import Donor, graft
-from morph.linear import Operations
+from morph.linear import Operation, Operations, list_overflows
 from morph.planning.format_plan import ColumnSource, FormatPlan
 from morph.shortform.expressions import Formula, Mention
 from morph.shortform.factors import SAME
 from morph.shortform.numbers import type_to_c
-from morph.shortform.writer import Fill, ProgramDraft, Take, ZippingDraft, fill_to_mentions
+from morph.shortform.writer import Fill, Gather, ProgramDraft, Take, ZippingDraft, fill_to_mentions
 from morph.transforms import Route, compile_transform
 from morph.twins import list_inner_array_pointers, to_nullable_twin
 from morph.units import Path, field_at
@@ -121,7 +121,8 @@ def _join_routes(plan: FormatPlan, route: RecordRoute) -> list[NamedProgram]:
             starting[result,] = Take((outer,), SAME)
             collecting[column] = Take((result, *inner), SAME)
 
-    _add_structures(collecting, plan.record, current, plan.reached)
+    stored = {stored_prefix + name for name in names}
+    _add_structures(collecting, plan.record, current, plan.reached, stored)
     return [*chain, _write_glue(current, plan.reached, tuple(collecting.items()))]
 
 
@@ -136,9 +137,8 @@ def _group_computed(plan: FormatPlan) -> dict[Route, list[Path]]:
 
 
 def _may_not_fit(operations: Operations) -> bool:
-    """Whether a version may not hold a value. The last program checks only a `float32` that it assigns itself."""
-    narrowed = ((before.type, own.type) for before, own in pairwise(operations[:-1]) if not own.is_cast)
-    return (FLOAT64, FLOAT32) in narrowed or needs_check(operations)
+    """Whether a version may not hold a value. The last program sees no overflow beyond a cast between floats."""
+    return FLOAT32 in list_overflows(operations[:-1]) or needs_check(operations)
 
 
 def _to_fill(source: ColumnSource, prefix: str) -> Fill:
@@ -151,7 +151,8 @@ def _to_fill(source: ColumnSource, prefix: str) -> Fill:
         return Take(origin, SAME)
     # The same operations in the same types, so that the result is that of the transforms to the last bit.
     parts: tuple[str | Mention, ...] = (Mention(origin),)
-    operations = effect.operations[1:]
+    pairs = pairwise(effect.operations)
+    operations = [own for before, own in pairs if own != Operation("as", before.type)]
     is_plain = bool(operations) and operations[-1].op == "as" and not operations[-1].is_cast
     if is_plain and (operations[-1].type == FLOAT32 or needs_check(effect.operations)):
         # The assignment checks the range, and a cast would not.
@@ -159,35 +160,36 @@ def _to_fill(source: ColumnSource, prefix: str) -> Fill:
     for operation in operations:
         cast = f"({type_to_c(operation.type)})"
         number = f"({float(operation.constant)!r})" if operation.type.kind is Kind.FLOAT else f"({operation.constant})"
-        if operation.op == "as":
-            parts = (f"{cast}(", *parts, ")")
-        elif operation.op == "from":
+        if operation.op == "from":
             parts = (f"({cast}{number} - ", *parts, ")")
         elif operation.op == "nearest":
             parts = ("(", *parts, f" / {cast}{number} + ", *parts, f" % {cast}{number} * 2 / {cast}{number})")
-        else:
+        elif operation.op != "as":
             parts = ("(", *parts, f" {operation.op} {cast}{number})")
+        if operation.op == "as" or operation.is_cast:
+            parts = (f"{cast}(", *parts, ")")
     return Formula(parts)
 
 
-def _add_structures(fills: dict[Path, Fill], record: Record, source: Record, table: Record) -> None:
-    """Give a structure that the record lacks the nulls and the length of the one that all its parts come from."""
+def _add_structures(
+    fills: dict[Path, Fill], record: Record, source: Record, table: Record, stored: Collection[str]
+) -> None:
+    """Give a structure that the record lacks the nulls and the length of the one that all its parts come from.
+
+    `source` has that one as it is stored, or as routes have made it. `stored` names its outermost stored fields.
+    """
     structures = {path[:depth] for path in fills for depth in range(1, len(path))} - fills.keys()
     for path in sorted(structures, key=len, reverse=True):
-        if field_at(record, path) is not None:
-            continue
-        origins = {_origin(fill)[:-1] for part, fill in fills.items() if part[:-1] == path}
-        if len(origins) != 1:
-            continue
-        origin = origins.pop()
-        field = field_at(source, origin)
         column = field_at(table, path)
-        if field and column and len(shape(field.type).dims) == len(shape(column.type).dims):
-            fills[path] = Take(origin, SAME)
-
-
-def _origin(fill: Fill) -> Path:
-    return next((mention.path for mention in fill_to_mentions(fill)), ())
+        if column is None or field_at(record, path) is not None:
+            continue
+        parts = (fill for part, fill in fills.items() if part[:-1] == path)
+        origins = sorted({mention.path[:-1] for fill in parts for mention in fill_to_mentions(fill)})
+        fields = [field_at(source, origin) for origin in origins]
+        dims = len(shape(column.type).dims)
+        are_alike = bool(fields) and all(field and len(shape(field.type).dims) == dims for field in fields)
+        if are_alike and sum(origin[0] in stored for origin in origins) <= 1:
+            fills[path] = Take(origins[0], SAME) if len(origins) == 1 else Gather(tuple(origins))
 
 
 @lru_cache(maxsize=256)

@@ -1,7 +1,7 @@
 """Adds to a program the checks by which a value that it cannot carry makes a bad record.
 
 E-code is C, and the text of a stored program decides an ID. So only the tree that a read or a channel runs has these
-checks: of integers (`integer_range`), of floats with 32 bits (`float_range`), and of decimals (`decimal_range`).
+checks: of integers (`integer_range`), of floats (`float_range`), and of decimals (`decimal_range`).
 
 >>> from ecode.types import INT16, INT32, Field, record
 >>> from morph.refusals import find_refusal

@@ -71,7 +71,14 @@ class ElementList:
     parts: tuple[Fill, ...]
 
 
-Fill: TypeAlias = Take | Formula | ElementList | None
+@dataclass(frozen=True, slots=True)
+class Gather:
+    """A structure, or an array of them, with the parts of several others. It is null where all of these are."""
+
+    paths: tuple[Path, ...]
+
+
+Fill: TypeAlias = Take | Formula | ElementList | Gather | None
 """What fills a field; None leaves it unwritten."""
 
 NO_SOURCE = NotExpressibleError("nothing fills it")
@@ -512,6 +519,22 @@ class ZippingDraft(ProgramDraft):
 
     _zips_arrays = True
 
+    def _fill(self, target: Spot, fill: Fill, scope: _Scope, counts: dict[str, str]) -> list[str]:
+        lines = super()._fill(target, fill, scope, counts)
+        if not (isinstance(fill, Gather) and isinstance(target.core, Ref)) or target.nulling is None:
+            return lines
+        tests = [" && ".join(self._list_presences(path, scope)) for path in fill.paths]
+        return _guard([" || ".join(f"({test})" for test in tests)] * all(tests), lines, target.nulling)
+
+    def _list_presences(self, path: Path, scope: _Scope) -> list[str]:
+        """The conditions that a structure is there; of an array, the element at the current index."""
+        spot, conditions = self._reach(path, scope)
+        if isinstance(spot.core, Array):
+            axes = range(scope.loops - len(spot.core.dims), scope.loops)
+            spot = spot.index([self._unused(f"i{axis}") for axis in axes])
+            conditions += [spot.presence] * bool(spot.presence)
+        return conditions
+
 
 def _repeats_struct(spot: Spot) -> bool:
     """Whether the path to a structure passes any structure twice."""
@@ -548,6 +571,8 @@ def fill_to_mentions(fill: Fill) -> tuple[Mention, ...]:
     """The fields that a fill reads."""
     if isinstance(fill, Take):
         return (Mention(fill.path),)
+    if isinstance(fill, Gather):
+        return tuple(map(Mention, fill.paths))
     if isinstance(fill, ElementList):
         return tuple(mention for part in fill.parts for mention in fill_to_mentions(part))
     return () if fill is None else fill.mentions

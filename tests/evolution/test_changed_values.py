@@ -380,6 +380,48 @@ def test_no_assignment_makes_a_float32_infinite(tmp_path, text):
     assert list(pbio.read(tmp_path, readerFormat=old, mode="DROPMALFORMED")) == [{"x": 2.0}]
 
 
+OVERFLOWS = {
+    "scaled": ("old.x = new.x * 100;", "float64", 2.0, 200.0),
+    "elements": (EACH.replace("new.x[i]", "new.x[i] * 100"), "float64[]", [2.0], [200.0]),
+    "square": ("old.x = new.x * new.x;", "float64", 2.0, 4.0),
+    "quotient": ("old.x = new.x / (1 / new.x);", "float64", 2.0, 4.0),
+    "difference": ("old.x = new.x * new.x - new.x * new.x;", "float64", 2.0, 0.0),
+    "argument": ("old.x = sqrt(new.x * new.x);", "float64", 2.0, 2.0),
+    "function": ("old.x = pow(10, new.x);", "float64", 2.0, 100.0),
+    "variable": ("double own = new.x; own *= new.x; old.x = own;", "float64", 2.0, 4.0),
+    "branch": ("old.x = new.x > 0 ? new.x * 100 : 0;", "float64", 2.0, 200.0),
+}
+
+
+@pytest.mark.parametrize(("program", "type_", "mild", "result"), OVERFLOWS.values(), ids=OVERFLOWS)
+def test_a_float64_that_overflows_is_a_bad_record(folder, program, type_, mild, result):
+    old = pbio.Format.of(typed(type_))
+    new = pbio.evolve(old, typed(type_), f"#include <math.h>\n{{ old.id = new.id; {program} }}")
+    send(folder, [mild, [1e307] if type_.endswith("]") else 1e307], new)
+    refuse(folder, old)
+    assert read_x(folder, old, mode="DROPMALFORMED") == [result]
+
+
+@pytest.mark.parametrize(
+    ("value", "given", "result"),
+    [
+        ("new.x * 100", inf, inf),
+        ("new.x * new.x", -inf, inf),
+        ("(double) (new.x * 100)", 1e307, inf),
+        ("(double) (new.x * new.x)", 1e307, inf),
+        ("fmod(1, new.x * 100)", 1e307, 1.0),
+        ("1 / (1 + exp(new.x))", 1000.0, 0.0),
+        ("1 / new.x", 0.0, inf),
+        ("pow(new.x, -1)", 0.0, inf),
+        ("2 * log(new.x)", 0.0, -inf),
+    ],
+)
+def test_an_infinity_passes_if_it_is_stored_ordered_exact_or_without_effect(folder, value, given, result):
+    old = pbio.Format.of(typed("float64"))
+    send(folder, [given], pbio.evolve(old, old.record, f"#include <math.h>\n{{ old.id = new.id; old.x = {value}; }}"))
+    assert read_x(folder, old) == [result]
+
+
 @pytest.mark.parametrize(
     ("made", "given", "text", "expected"),
     [

@@ -5,7 +5,7 @@ that a number fits its column, that characters are text, or that an element is n
 own type has too say nothing about the new type. So these are some answers:
 
     a field gets another name                       no
-    a float in km becomes one in m                  no
+    a float64 in km becomes one in m                no; only its readers refuse a value such as 1e306
     an int32 becomes an int64                       no
     an int64 becomes an int32                       yes
     `upgrade={"rate": "n / seconds"}`               yes, as whenever E-code runs
@@ -20,9 +20,9 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pyarrow as pa
 
-from ecode.types import FLOAT32, FLOAT64, Kind
+from ecode.types import FLOAT32
 from morph import Rejection
-from morph.linear import Operations, factor_and_offset, may_overflow_float32
+from morph.linear import list_overflows
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns import Absent, Converter, Deref, Items, Masked, Node, Scalar, Structure, format_to_plan
 from pbio_spark.formats.arrow.mapping import ColumnSpec
@@ -72,7 +72,7 @@ def _list_checks(node: Node, place: _Place) -> Iterator[_Check]:
         case Absent():
             pass
         case Scalar():
-            if node.conversion.is_checked or node.bounds or _may_become_infinite(node.operations):
+            if node.conversion.is_checked or node.bounds or FLOAT32 in list_overflows(node.operations):
                 yield _Check(place, replace(node, number=0))
         case Structure():
             yield from _list_checks_of_fields(node.type, node.nodes, place)
@@ -89,14 +89,6 @@ def _list_checks(node: Node, place: _Place) -> Iterator[_Check]:
             yield from _list_checks_of_fields([element], [node.item], (*place, node.place))
         case _:  # a string, or an array of characters
             yield _Check(place, replace(node, number=0))
-
-
-def _may_become_infinite(operations: Operations) -> bool:
-    """Whether steps may make a float too large for 32 bits. One that shrinks in 64, as from degF, fits again."""
-    if not may_overflow_float32(operations) or operations[0].type.kind is not Kind.FLOAT:
-        return False
-    shrinks = operations[0].type == FLOAT32 and abs(factor_and_offset(operations)[0]) <= 1
-    return not (shrinks and all(operation.op == "as" or operation.type == FLOAT64 for operation in operations))
 
 
 def _find_element(array: Items) -> pa.Field:

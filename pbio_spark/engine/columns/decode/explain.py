@@ -12,7 +12,7 @@ import pyarrow as pa
 
 from ecode.support.remedies import Remedies, Remedy
 from ecode.types import Record
-from morph.linear import may_overflow_float32
+from morph.linear import list_overflows
 from morph.units import record_to_leaves
 from pbio_spark.base.encodings import WIDE_ORDERS, codec_of_chars
 from pbio_spark.base.errors import PbioError
@@ -93,7 +93,7 @@ def explain(
 
 def _explain_value(record: Record, values: Value, node: Filled | None, path: str | None) -> tuple[str, str, str | None]:
     """Return the reason, the hint and the column for a sound record that does not fit its columns."""
-    if isinstance(node, Scalar) and (node.bounds or may_overflow_float32(node.operations)):
+    if isinstance(node, Scalar) and (node.bounds or list_overflows(node.operations)):
         return *_explain_step(node), path
     if isinstance(node, Scalar) and not node.symbols:
         return *beyond_to_text(node.type), path
@@ -159,8 +159,11 @@ def _list_numbers(value: Value, path: Sequence[str]) -> Iterator[int]:
 def _explain_step(node: Scalar) -> tuple[str, str]:
     """Return the reason and the hint for a number that steps copy or scale, and may not be able to carry."""
     reason = f"the value does not survive as {node.type}"
-    if node.bounds:
-        reason += f": the steps between the versions can carry only {node.bounds[0]} to {node.bounds[1]}"
+    if not node.bounds:
+        return reason, Remedies(
+            READ_AS_SENT, "let the step limit the value, or cast it if it may be infinite", LEAVE_OUT
+        )
+    reason += f": the steps between the versions can carry only {node.bounds[0]} to {node.bounds[1]}"
     return reason, Remedies(
         READ_AS_SENT,
         "let the step cast an operand to `long` if it overflows, limit the value, or cast it if it may wrap",

@@ -32,12 +32,17 @@ from ecode.passes.written_fields import field_path
 from ecode.syntax import tree as syntax
 from ecode.syntax.lexer import Lexeme, Lexer
 from ecode.syntax.text_to_syntax import text_to_syntax
-from ecode.typed import Assign, Block, Evaluate, If, Logical, Loop, Structs, Typed, walk
+from ecode.typed import Assign, Block, CompoundAssign, CopyRecord, Evaluate, If, Logical, Loop, Structs, Typed, walk
+from ecode.typed.walking import innermost_field, is_of_output
 from morph.analysis.assignments import is_refusal, program_to_writes
 from morph.analysis.marks import find_marked, find_nulled, find_tested
 from morph.analysis.pointees import Pointing, without_pointees
+from morph.analysis.slots import list_prefixes
 from morph.refusals import MISFIT, OVERFLOW, TRAP
-from morph.units import Path
+from morph.shortform.expressions import NotExpressibleError
+from morph.units import Path, overlaps
+
+WRITTEN_BY_HAND = "the program fills it by hand, or together with other fields"
 
 
 @dataclass(frozen=True)
@@ -123,20 +128,35 @@ def find_outermost(program: Program, *, enters_blocks: bool = False) -> dict[Pat
     return assignments
 
 
-def remove_fields(program: Program, names: Collection[str]) -> str:
-    """Return the text of a generated program without the statements that write some outermost fields."""
-    text = program.source
+def remove_fields(program: Program, fields: Collection[Path]) -> str:
+    """Return the text of a generated program without the statements that write some fields.
+
+    Raises NotExpressibleError if one of these also gives another field its value.
+    """
+    text, structs = program.source, program.checked.structs
     body = without_pointees(program.checked.body)
     statements = body.statements if isinstance(body, Block) else (body,)
     end = text.rindex("\n}")
     for statement in reversed(statements):  # each begins a line
         start = text.rindex("\n", 0, statement.at)
-        paths = [path for node in walk(statement) for path in written_paths(node, program.checked.structs)]
+        paths = [path for node in walk(statement) for path in written_paths(node, structs)]
         paths += [field_path(statement.place)] if isinstance(statement, Pointing) else []
-        if any(path[0] in names for path in paths if path):
+        if any(overlaps(path, fields) for path in paths if path):
+            if not all(set(list_prefixes(path)).intersection(fields) for path in _list_filled(statement, structs)):
+                raise NotExpressibleError(WRITTEN_BY_HAND)
             text = text[:start] + text[end:]
         end = start
     return text
+
+
+def _list_filled(statement: Typed, structs: Structs) -> Iterator[Path]:
+    """List the fields that a statement assigns, other than counts and the marks of nulls."""
+    for node in walk(statement):
+        if isinstance(node, Assign | CompoundAssign | CopyRecord) and is_of_output(node.place):
+            part = innermost_field(node.place)
+            field = part and structs[part.struct].find(part.name)
+            if not (part and field and (field.notes.hidden or field.name in structs[part.struct].controls)):
+                yield field_path(node.place)
 
 
 def count_writes(program: Program) -> Counter[Path]:

@@ -11,17 +11,20 @@ that column again:
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
+from itertools import count
 
 import ecode
 from ecode import Mode, Program
+from ecode.types import Ref
 from morph.analysis.slots import FOR_NULLABLE_TWINS
 from morph.effects import find_exact_source, parameter_type, programs_to_effects
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.inverse import add_structures
 from morph.shortform.recovered_fills import find_converted, recover_fills
-from morph.shortform.recovery import remove_fields
+from morph.shortform.recovery import WRITTEN_BY_HAND, remove_fields
 from morph.shortform.writer import NO_SOURCE, ProgramDraft, Take
-from morph.units import Path, record_to_leaves, units_differ, with_inner_units
+from morph.twins import can_be_null
+from morph.units import Path, field_at, record_to_leaves, units_differ, with_inner_units
 
 
 def list_inner_changes(program: Program) -> Iterator[tuple[Path, Path]]:
@@ -58,25 +61,39 @@ def convert_again(program: Program, unconverted: Mapping[Path, Path]) -> str:
     if not unconverted:
         return program.source
     if "{\n    " not in program.source or "\n}" not in program.source:
-        raise NotExpressibleError("the program is written by hand")
-    names = {path[0] for path in unconverted}
-    draft = _draft(program, names, unconverted)
+        raise NotExpressibleError(WRITTEN_BY_HAND)
+    fields = {_find_part(program, path, origin) for path, origin in unconverted.items()}
+    draft = _draft(program, fields, unconverted)
     head = FOR_NULLABLE_TWINS if program.source.startswith(FOR_NULLABLE_TWINS) else ""
     if draft.uses_twins and not head:  # the other statements would not compile for these types
-        return _draft(program, [field.name for field in parameter_type(program, Mode.OUT).fields], unconverted).render()
+        every = [(field.name,) for field in parameter_type(program, Mode.OUT).fields]
+        return _draft(program, every, unconverted).render()
     try:
-        others = ecode.compile(remove_fields(program, names), program.params, None, limits=program.limits)
+        others = ecode.compile(remove_fields(program, fields), program.params, None, limits=program.limits)
     except ecode.EcodeError:
-        raise NotExpressibleError("the program is written by hand") from None
+        raise NotExpressibleError(WRITTEN_BY_HAND) from None
     return head + draft.render_before(others)
 
 
-def _draft(program: Program, names: Collection[str], unconverted: Mapping[Path, Path]) -> ProgramDraft:
+def _find_part(program: Program, path: Path, origin: Path) -> Path:
+    """Find the smallest part of the output around a field that has statements of its own."""
+    ends = (parameter_type(program, Mode.OUT), path), (parameter_type(program, Mode.IN), origin)
+
+    def is_plain_structure(depth: int) -> bool:
+        around = (field_at(record, inner[:depth]) for record, inner in ends)
+        return all(field and isinstance(field.type, Ref) and not can_be_null(field) for field in around)
+
+    return path[: next(depth for depth in count(1) if not is_plain_structure(depth))]
+
+
+def _draft(program: Program, fields: Collection[Path], unconverted: Mapping[Path, Path]) -> ProgramDraft:
     new = with_inner_units(parameter_type(program, Mode.IN))
     old = with_inner_units(parameter_type(program, Mode.OUT))
-    fills = recover_fills(program, {(name,) for name in names}) | {
-        path: Take(origin) for path, origin in unconverted.items()
-    }
+    try:
+        fills = recover_fills(program, fields)
+    except NotExpressibleError:
+        raise NotExpressibleError(WRITTEN_BY_HAND) from None
+    fills |= {path: Take(origin) for path, origin in unconverted.items()}
     draft = ProgramDraft(new, old, add_structures(fills, new, old), by_name=False)
     for gap in draft.gaps.values():
         if gap is not NO_SOURCE:

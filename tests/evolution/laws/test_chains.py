@@ -12,7 +12,9 @@ from tests.evolution.laws.runs import without_compiler
 from tests.machine_code import PRODUCT_THRESHOLD
 from tests.selection import LONG, marked, sample
 
-REGRESSIONS = marked(pytest.mark.more, (3, 7, 23, 39, 42, 50, 51, 52, 294, 318, 390, 459, 534, 613, 641, 977, 999))
+REGRESSIONS = marked(
+    pytest.mark.more, (3, 7, 23, 39, 42, 50, 51, 52, 294, 318, 390, 459, 534, 613, 641, 784, 889, 977, 999)
+)
 
 
 @pytest.mark.parametrize("seed", range(1000) if LONG else [*sample(range(82, 1000, 23), in_ci=3), *REGRESSIONS])

@@ -7,6 +7,7 @@ generated text stays in that text, and readers mend the program each time that t
 shared_counts  mends the programs that resize an array and never fill it
 inner_units    mends the programs that ignore the unit of a map or a list of lists
 padding        makes null the elements of a fixed array that a program leaves out
+fillings       finds these elements
 misread_units  mends the factors of `nmile` and the other units that Pint takes for others
 read_upgrades  adds or corrects the inverses of a step
 

@@ -111,7 +111,13 @@ def test_a_list_may_have_null(elements, expected):
         ("int i; for (i = 0; i != 2; i++) old.cells[i] = new.cells[i];", [1, 2, None]),
         ("int i, n = 1; for (i = 1; i >= 0; i--) old.cells[n++] = new.cells[i];", [None, 2, 1]),
         ("int i = 0; do { if (i == 2) break; old.cells[i] = 7; } while (++i < 3 && new.id);", [7, 7, None]),
-        ("int i; for (i = 0; i < new.id; i++) old.cells[i] = 7;", [7, 0, 0]),
+        ("int i; for (i = 0; i < new.id; i++) old.cells[i] = 7;", [7, None, None]),
+        ("int i, n = new.id + 1; for (i = 0; i < n && i < 3; i++) { if (i) old.cells[i] = 7; }", [0, 7, None]),
+        ("int i; for (i = new.id; i > 0; i--) old.cells[i] = new.cells[i];", [None, 2, None]),
+        ("int i; for (i = 0; i < 9 * new.id; i++) if (i < 3) old.cells[i] = i;", [0, 1, 2]),
+        ("int i; for (i = 0; i < new.id; i++) old.cells[i] = 7; for (; i < 3; i++) old.cells[i] = 0;", [7, 0, 0]),
+        ("int i; for (i = 0; i < new.id; i++) old.cells[i] = 7; old.id = old.cells[2];", [7, 0, 0]),
+        ("int i, j; for (j = 0; j < 2; j++) for (i = j; i < j + new.id; i++) old.cells[i] = 7;", [7, 7, 0]),
         ("old.cells[2] = new.cells[0];", [None, None, 1]),
         ("old.cells[new.cells[0]] += 1;", [0, 1, 0]),
     ],
@@ -119,6 +125,26 @@ def test_a_list_may_have_null(elements, expected):
 def test_an_element_that_no_statement_of_a_program_can_write_is_null(code, expected):
     put(pbio.evolve(pack("int16[3]"), SHORT, f"{{ {code} }}", changes={}), {"id": 1, "cells": [1, 2]})
     assert read(readerFormat=pack("int16[3]"))["cells"] == [expected]
+
+
+@pytest.mark.parametrize("nulls", ["int16[]", "(*int16)[]"])
+def test_a_loop_over_a_list_leaves_the_rest_of_two_fixed_arrays_null(nulls):
+    old = {"pack": {"id": "int32", "cells": "int16[3]", "twice": "int32[2]"}}
+    value = "*new.cells[i]" if "*" in nulls else "new.cells[i]"
+    loop = f"for (i = 0; i < new.cells_count; i++) {{ old.cells[i] = {value}; old.twice[i] = 2 * {value}; }}"
+    new = pbio.evolve(old, pack(nulls), f"{{ int i; {loop} }}", changes={})
+    put(new, {"id": 1, "cells": [4, 5]}, {"id": 2, "cells": [0]}, {"id": 3, "cells": []})
+    columns = read(readerFormat=old)
+    assert columns["cells"] == [[4, 5, None], [0, None, None], [None] * 3]
+    assert columns["twice"] == [[8, 10], [0, None], [None] * 2]
+
+
+def test_a_loop_leaves_the_rest_null_in_each_structure_of_a_list():
+    old, new = (pack("cell[]", cell={"mv": mv}) for mv in ("int16[2]", "int16[]"))
+    inner = "for (i = 0; i < new.cells[j].mv_count; i++) old.cells[j].mv[i] = new.cells[j].mv[i];"
+    code = f"{{ int i, j; old.cells_count = new.cells_count; for (j = 0; j < new.cells_count; j++) {inner} }}"
+    put(pbio.evolve(old, new, code, changes={}), {"id": 1, "cells": [{"mv": [1]}, {"mv": [2, 3]}]})
+    assert read(readerFormat=old)["cells"] == [[{"mv": [1, None]}, {"mv": [2, 3]}]]
 
 
 def test_a_list_of_headers_gives_nulls(tmp_path):

@@ -1,0 +1,318 @@
+"""Finds the fixed arrays in which a program gives some elements no value, and where it writes the others."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cache, lru_cache, partial
+
+from ecode import Mode, Program
+from ecode.analysis.slices import written_paths
+from ecode.passes.count_loops import writes
+from ecode.passes.written_fields import field_path
+from ecode.typed import (
+    Assign,
+    Block,
+    Compare,
+    Constant,
+    Convert,
+    CopyRecord,
+    Declare,
+    Element,
+    Evaluate,
+    Expression,
+    FieldOf,
+    Goto,
+    If,
+    Local,
+    Loop,
+    Not,
+    Place,
+    Read,
+    Typed,
+    Unset,
+    Variable,
+    root,
+    walk,
+)
+from ecode.typed.walking import has_assignment, is_of_output
+from ecode.types import Basic
+from morph.analysis.assignments import is_refusal
+from morph.analysis.indexes import find_indexes
+from morph.analysis.marks import find_marked, find_tested
+from morph.analysis.pointees import without_pointees
+from morph.analysis.slots import list_prefixes
+from morph.effects import parameter_type
+from morph.twins import list_fixed_arrays
+from morph.units import Path, overlaps
+
+_NANS = re.compile(r"for \((i\d+_*) = \d+; \1 < \d+; \1\+\+\) [^\n;]+\[\1\] = 0\.0 / 0\.0;\n")
+"""The statement by which a generated program pads an array of floats."""
+
+_FROM_ZERO = re.compile(r"for \((\w+) = 0; \1 <=? \d+; \1\+\+\)")
+"""A loop that need not be followed round by round."""
+
+type _Counters = Mapping[Variable, tuple[int | None, Loop, int]]
+"""For the counters of loops: the constant bound, or None if the input decides; the loop; and its branch."""
+
+
+@dataclass(frozen=True, slots=True)
+class Site:
+    """Where a program writes an element.
+
+    Attributes:
+        statement: the offset of the statement that does.
+        array: the offset at which that statement names the array, after its structure.
+        around: the offset of the loop over the array, or else of the statement.
+    """
+
+    statement: int
+    array: int
+    around: int
+
+
+@dataclass(frozen=True, slots=True)
+class OpenLoop:
+    """A loop whose rounds the input decides, and whose counter is the index of an element that it writes."""
+
+    site: Site = field(compare=False)
+    at: int
+    counter: str
+
+
+@dataclass(slots=True)
+class Filling:
+    """How a program fills one fixed array.
+
+    Attributes:
+        length: of the array.
+        unwritten: the indexes that no statement writes.
+        sites: the first write in each branch and loop.
+        nulls: the statements that stand for a `NULL` in a list, each with its index.
+        nans: the offsets of the loops that pad it with NaN.
+        sets_marks: whether the program makes elements null itself.
+        loops: the open loop of each write. None stands for any other use of the array.
+    """
+
+    length: int
+    unwritten: set[int]
+    sites: dict[int, Site] = field(default_factory=dict)
+    nulls: list[tuple[Site, int]] = field(default_factory=list)
+    nans: list[int] = field(default_factory=list)
+    sets_marks: bool = False
+    loops: set[OpenLoop | None] = field(default_factory=set)
+
+    @property
+    def open_loop(self) -> OpenLoop | None:
+        """The loop that alone fills the array, if the input decides how far."""
+        return next(iter(self.loops)) if len(self.loops) == 1 else None
+
+
+@lru_cache(maxsize=1 << 9)
+def find_fillings(program: Program) -> Mapping[Path, Filling]:
+    lengths = list_fixed_arrays(parameter_type(program, Mode.OUT))
+    if not lengths:
+        return {}
+    written = {node.at: node.place for node in walk(program.checked.body) if isinstance(node, Assign | CopyRecord)}
+    body = without_pointees(program.checked.body)
+    fillings = {path: Filling(length, set(range(length))) for path, length in lengths.items()}
+    finder = _Finder(program, fillings, written, cache(partial(find_indexes, body, max(lengths.values()))))
+    finder.visit(body, {}, 0)
+    read = {field_path(node.place) for node in walk(body) if isinstance(node, Read) and is_of_output(node.place)}
+    for path in (path for path in fillings if overlaps(path, read)):
+        fillings[path].loops.add(None)
+    return {path: one for path, one in fillings.items() if one.nulls or one.open_loop or (one.sites and one.unwritten)}
+
+
+@dataclass(slots=True)
+class _Finder:
+    """`written` has the place of each assignment as its text names it, which may be a variable for a pointer."""
+
+    program: Program
+    fillings: Mapping[Path, Filling]
+    written: Mapping[int, Place]
+    find_indexes: Callable[[], Mapping[int, set[int | None]]]
+    _entered: list[Loop] = field(default_factory=list)
+
+    def visit(self, node: Typed, loops: _Counters, branch: int) -> None:
+        """Note the writes of a statement.
+
+        Args:
+            loops: those around it.
+            branch: a number that all statements of one branch or loop have.
+        """
+        match node:
+            case Block():
+                for part in node.statements:
+                    self.visit(part, loops, branch)
+            case Loop() if _NANS.match(self.program.source, node.at):
+                for path in self._list_written(node) & self.fillings.keys():
+                    self.fillings[path].nans.append(node.at)
+            case Loop():
+                self._note_unknown(node.condition, node.step)
+                counted = {variable: (bound, node, branch) for variable, bound in self._find_bound(node)}
+                self._entered.append(node)
+                self.visit(node.body, {**loops, **counted}, id(node))
+                self._entered.pop()
+            case If():
+                self._note_unknown(node.condition)
+                self.visit(node.then, loops, id(node.then))
+                if node.otherwise and not self._note_null(node):
+                    self.visit(node.otherwise, loops, id(node.otherwise))
+            case Evaluate(expression=Assign(place=place, value=value) as assignment):
+                self._note_unknown(value)
+                if marked := find_marked(place, self.program.checked.structs):
+                    self._note_mark(marked)
+                elif not is_refusal(assignment):
+                    self._note_write(assignment, loops, branch)
+            case Evaluate(expression=CopyRecord() as copy):
+                self._note_write(copy, loops, branch)
+            case _:
+                self._note_unknown(node)
+
+    def _find_bound(self, loop: Loop) -> Iterator[tuple[Variable, int | None]]:
+        if loop.condition and loop.step and self._depends_on_input(loop.condition):
+            stepped = (node.variable for node in walk(loop.step) if isinstance(node, Local))
+            yield from ((own, None) for own in stepped if writes([loop.step], own) and not writes([loop.body], own))
+        match loop.condition:
+            case Compare(op="<" | "<=" as op, left=left, right=right) if loop.tests_first:
+                variable, bound = _to_variable(left), _to_constant(right)
+                if variable and bound is not None and not writes([loop.body], variable):
+                    yield variable, bound + (op == "<=")
+
+    def _depends_on_input(self, value: Typed, followed: frozenset[Variable] = frozenset()) -> bool:
+        """Whether a value reads a record, or a variable that is assigned such a value."""
+        places = [root(node.place) for node in walk(value) if isinstance(node, Read)]
+        variables = {place.variable for place in places if isinstance(place, Local)} - followed
+        if not all(isinstance(place, Local) for place in places):
+            return True
+        nodes = (node for node in walk(self.program.checked.body) if isinstance(node, Assign | Declare))
+        given = (node for node in nodes if any(writes([node], variable) for variable in variables))
+        return any(self._depends_on_input(node, followed | variables) for node in given)
+
+    def _list_written(self, node: Typed) -> set[Path]:
+        return {path for part in walk(node) for path in written_paths(part, self.program.checked.structs)}
+
+    def _note_unknown(self, *nodes: Typed | None) -> None:
+        """Any other write may fill every element."""
+        for node in filter(None, nodes):
+            for part in walk(node):
+                if not isinstance(part, Unset):
+                    for path in list(written_paths(part, self.program.checked.structs))[:1]:
+                        self._fill_whole([*list_prefixes(path), *self._list_inside(path)])
+
+    def _list_inside(self, path: Path) -> list[Path]:
+        return [array for array in self.fillings if array[: len(path)] == path]
+
+    def _fill_whole(self, paths: Sequence[Path]) -> None:
+        for path in self.fillings.keys() & paths:
+            self.fillings[path].unwritten.clear()
+            self.fillings[path].loops.add(None)
+
+    def _note_mark(self, marked: Place) -> None:
+        if filling := self.fillings.get(field_path(marked)):
+            filling.sets_marks = True
+
+    def _note_null(self, choice: If) -> bool:
+        """Note the end of `if (!(condition)) a[1] = x; else ...`, by which a list has `NULL` for an element."""
+        structs = self.program.checked.structs
+        match choice.otherwise:
+            case Evaluate(expression=Assign(place=Element(array=FieldOf() as array) as place) as assignment):
+                marked = find_marked(place, structs)
+                filling = self.fillings.get(field_path(marked or place))
+                index = _to_constant(place.index)
+                is_ordered = isinstance(choice.condition, Not) and find_tested(choice.condition, structs) is None
+                if filling and index is not None and is_ordered and (marked or is_refusal(assignment)):
+                    filling.nulls.append((Site(self._find_start(assignment), array.at, choice.at), index))
+                    filling.sets_marks |= marked is not None
+                    return True
+        return False
+
+    def _find_start(self, assignment: Assign | CopyRecord) -> int:
+        before = self.program.source[: root(self.written[assignment.at]).at]
+        return len(before.removesuffix("(*"))
+
+    def _note_write(self, assignment: Assign | CopyRecord, loops: _Counters, branch: int) -> None:
+        place = assignment.place
+        if not (is_of_output(place) and field_path(place)):
+            self._note_unknown(assignment if field_path(place) else place)
+            return
+        start = self._find_start(assignment)
+        if has_assignment(place.array if isinstance(place, Element) else place) or self.program.source[
+            :start
+        ].rstrip().endswith("("):
+            self._note_unknown(assignment)
+            return
+        if not isinstance(place.type, Basic):
+            whole = field_path(place)
+            self._fill_whole([path for path in self._list_inside(whole) if path != whole or isinstance(place, FieldOf)])
+        while isinstance(place, Element | FieldOf):
+            array = place.array if isinstance(place, Element) else None
+            if isinstance(place, Element) and isinstance(array, FieldOf) and field_path(array) in self.fillings:
+                filling, site = self.fillings[field_path(array)], Site(start, array.at, start)
+                index, counter = _to_constant(place.index), _to_variable(place.index)
+                filling.loops.add(self._find_open_loop(site, array, counter, loops))
+                if index is not None:
+                    filling.unwritten.discard(index)
+                    filling.sites.setdefault(branch, site)
+                elif counter is not None and counter in loops and (bound := loops[counter][0]) is not None:
+                    _, loop, outer = loops[counter]
+                    is_plain = _FROM_ZERO.match(self.program.source, loop.at)
+                    reached = None if is_plain else self._list_reached(place)
+                    filling.unwritten -= reached or {index for index in filling.unwritten if index < bound}
+                    indexes = (part.variable for part in walk(array) if isinstance(part, Local))
+                    if any(writes([loop.body], variable) for variable in indexes):  # it passes several such arrays
+                        filling.sites.setdefault(branch, site)
+                    else:
+                        filling.sites.setdefault(outer, replace(site, around=loop.at))
+                elif reached := self._list_reached(place):
+                    filling.unwritten -= reached
+                    filling.sites.setdefault(branch, site)
+                else:
+                    filling.unwritten.clear()
+            place = place.array if isinstance(place, Element) else place.record
+
+    def _find_open_loop(
+        self, site: Site, array: FieldOf, counter: Variable | None, loops: _Counters
+    ) -> OpenLoop | None:
+        """Find the open loop of a write, if it passes one array and runs only once for that."""
+        if (
+            counter is None
+            or counter not in loops
+            or any(isinstance(node, Goto) for node in walk(self.program.checked.body))
+        ):
+            return None
+        bound, loop, _ = loops[counter]
+        indexes = [part.index for part in walk(array) if isinstance(part, Element)]
+        choosing = {loops[own][1].at for own in map(_to_variable, indexes) if own and own in loops}
+        outer = {other.at for other in self._entered if other.at < loop.at}
+        is_once = choosing == outer and not any(
+            writes([loop], part.variable) for part in walk(array) if isinstance(part, Local)
+        )
+        return OpenLoop(site, loop.at, counter.name) if bound is None and is_once else None
+
+    def _list_reached(self, element: Element) -> set[int] | None:
+        """List the values of an index; None if it may have any."""
+        indexes = self.find_indexes().get(id(element), {None})
+        return None if None in indexes else {index for index in indexes if index is not None}
+
+
+def _unconverted(value: Expression) -> Expression:
+    while isinstance(value, Convert) and not value.is_cast:
+        value = value.value
+    return value
+
+
+def _to_constant(value: Expression) -> int | None:
+    match _unconverted(value):
+        case Constant(value=int(number)):
+            return number
+    return None
+
+
+def _to_variable(value: Expression) -> Variable | None:
+    match _unconverted(value):
+        case Read(place=Local(variable=variable)):
+            return variable
+    return None

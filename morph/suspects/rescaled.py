@@ -48,15 +48,13 @@ _NUMBER = re.compile(r"-?[\w.]+(?:[-+]\d+)?")
 _WHOLE_FACTOR = re.compile(r"(?<=\* )\d+(?![\w.])|(?<![\w.])\d+(?= \*)")
 
 
-def find_rescaled(
-    text: ProgramText, others: Sequence[ProgramText] = (), *, has_shipped: bool = False
-) -> Iterator[ValueMistake]:
+def find_rescaled(text: ProgramText, others: Sequence[ProgramText] = ()) -> Iterator[ValueMistake]:
     """`others` are the programs that share its state."""
     for has_times in (False, True):
         kept: dict[Path, Amount] = {}
         for own in (*others, text):
             kept |= _ScaleFlow(own, {}, has_times=has_times).list_kept(has_statics=own is text)
-        flow = _ScaleFlow(text, kept, has_times=has_times, has_shipped=has_shipped)
+        flow = _ScaleFlow(text, kept, has_times=has_times)
         if kept or any(map(flow.is_stored, (*flow.inputs.values(), *flow.outputs.values()))):
             yield from flow.find_mistakes()
 
@@ -68,13 +66,11 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         kept: what earlier records have left in state, parameters and static variables.
     """
 
-    def __init__(
-        self, text: ProgramText, kept: Mapping[Path, Amount], *, has_times: bool, has_shipped: bool = False
-    ) -> None:
+    def __init__(self, text: ProgramText, kept: Mapping[Path, Amount], *, has_times: bool) -> None:
         ScaleFollower.__init__(self, has_times=has_times)
         ProgramFlow.__init__(self, text)
         self._mistakes: dict[tuple[int, Path], ValueMistake] = {}
-        self._kept, self._has_shipped = kept, has_shipped
+        self._kept = kept
         self._parameters = {".".join(place) for place, own in self.list_fields(Mode.PARAM).items() if is_float(own)}
         """Those that are floats, and so hardly stored numbers."""
         self._has_cast = False
@@ -380,13 +376,13 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         (size,) = amount.factors
         stored = size * (model.scale or 1) * (-1 if amount.term.text.startswith("-") else 1)
         if self._operator in COMPARISONS:
-            if size.denominator > 1 or ("." in amount.constant and not self._has_shipped):
+            if size.denominator > 1 or "." in amount.constant:
                 return stored
             self._stored_numbers.add(size)
             return None
         if self._operator != "=" and (size == Fraction(1, 2) or any(map(is_temperature, model.units))):
             return None  # it rounds, or is an offset
-        return None if size.denominator == 1 and (self._has_shipped or size in self._stored_numbers) else stored
+        return None if size.denominator == 1 and size in self._stored_numbers else stored
 
     @override
     def _spell_product(self, term: Term, factor: int) -> Term:

@@ -252,7 +252,7 @@ class _Gate:
             self.losses += 1
             yield f"  {'LOSS':8}old readers reject the records: {printable(found.rejection)}"
         stored = [self._graph.program(hop) for hop in found.route if not hop.is_own]
-        shipped = (doubt for program in stored for doubt in check_values(_STORED, program, has_shipped=True))
+        shipped = (doubt for program in stored for doubt in check_values(_STORED, program))
         for doubt in (*self._doubts, *shipped):
             is_allowed = bool(doubt.concerns) and all(self._is_allowed(concern.field) for concern in doubt.concerns)
             counts = resolve_strict(None) and not is_allowed

@@ -250,10 +250,18 @@ def test_a_subscriber_and_derived_channels_are_doubted(tmp_path):
         space.derive_channel("plain", after, transform="{ output.x = input.price; return 1; }", type=old)
 
 
-@pytest.mark.parametrize("text", ["price + 100", "rate * 100", "ok ? price : 500"])
+@pytest.mark.parametrize("text", ["price + (long) 100", "rate * 100", "ok ? price : (long) 500"])
 def test_a_stored_expression_that_gives_the_right_number_is_silent(tmp_path, text):
     write(tmp_path / "1.ffs", pbio.evolve(older(MONEY), NEW, changes={"x": text}, strict=False), ROW)
     assert read_x(tmp_path, MONEY)[0] in (Decimal("2.5"), Decimal("19.99"), Decimal("1.5"))
+
+
+@pytest.mark.parametrize("step", [{"changes": {"x": "price + 1"}}, {"ecode": "old.x = new.price + 1;"}])
+def test_a_stored_step_that_adds_a_constant_to_a_decimal_is_doubted(tmp_path, step):
+    write(tmp_path / "1.ffs", pbio.evolve(older(MONEY), NEW, **{"changes": {}} | step, strict=False), ROW)
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE") as caught:
+        read_x(tmp_path, MONEY)
+    assert read_x(tmp_path, MONEY, transforms=find_entries(caught.value)) == [Decimal("2.5")]
 
 
 @pytest.mark.parametrize("test", ["price > 1.5", "price > 1.505", "fee > input.price", "price > input.n", "fee > 0.5"])

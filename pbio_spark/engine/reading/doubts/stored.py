@@ -33,15 +33,15 @@ def find_stored_doubts(query: ReadQuery, taken: Transform) -> Iterator[StepDoubt
     with suppress(MorphError):  # a route that needs the program reports it
         program = graph.program(step)
         # Where readers mend a program, they may write its statements again without a cast.
-        stored = check_values("its program", find_stored_program(graph, step), has_shipped=True)
+        stored = check_values("its program", find_stored_program(graph, step))
         doubted = {concern.field for suspect in stored for concern in suspect.concerns}
-        found = check_values("its program", program, has_shipped=True) if stored else ()
+        found = check_values("its program", program) if stored else ()
         suspects = [one for one in found if not one.concerns or doubted.intersection(c.field for c in one.concerns)]
         ecode, upgrade = correct_program(program, suspects), dict(step.upgrade)
         if taken.is_derived and upgrade:
             inverse = graph.program(step.invert())
             given = [path for name in upgrade if not _undoes_cast(graph, step, path := tuple(name.split(".")))]
-            for suspect in check_values("its upgrade", inverse, has_shipped=True):
+            for suspect in check_values("its upgrade", inverse):
                 if concerns := [
                     one._replace(is_upgrade=True) for one in suspect.concerns if overlaps(one.field, given)
                 ]:

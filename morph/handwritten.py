@@ -39,7 +39,7 @@ from ecode.typed import (
     pointed_variables,
     walk,
 )
-from ecode.typed.walking import innermost_field, is_of_input, is_of_output
+from ecode.typed.walking import innermost_field, is_null_number, is_of_input, is_of_output
 from ecode.types import STRING, Pointer
 from morph.analysis.assignments import is_trap
 from morph.analysis.marks import find_tested
@@ -164,7 +164,7 @@ def _is_handwritten(program: Program, node: Typed) -> bool:
             return not is_generated and _reads_value(program, condition)
         case Loop(condition=condition):
             return condition is None or _reads_value(program, condition)
-    return isinstance(node, Return | Goto | Break | Continue)
+    return isinstance(node, Return | Goto | Break | Continue) or is_null_number(node, program.source)
 
 
 def _reads_value(program: Program, condition: Typed) -> bool:

@@ -97,26 +97,24 @@ def casts_to_float32(operations: Operations) -> bool:
     return any(operation.is_cast and operation.type == FLOAT32 for operation in operations)
 
 
-def list_overflows(operations: Operations) -> frozenset[Basic]:
-    """List the floats in which a finite number may become an infinite result, although no cast asks for that."""
-    overflows = set[Basic]()
+def list_overflows(operations: Operations, *, are_ordered: bool = False) -> frozenset[Basic]:
+    """List the floats in which a finite number may become infinite: after the last cast, or else up to it."""
+    ordered, overflows = set[Basic](), set[Basic]()
     largest = LARGEST.get(operations[0].type, 2.0**64) if operations else 0
     for step in operations[1:]:
-        size = abs(step.constant)
         if step.type not in LARGEST:
-            overflows.clear()
-            largest = 2.0**64
+            ordered, overflows, largest = set(), set(), 2.0**64
             continue
         if step.op == "/":
-            largest = largest / size if size else math.inf
+            largest /= abs(step.constant)
         elif step.op != "as":
-            largest = largest * size if step.op == "*" else largest + size
+            largest = largest * abs(step.constant) if step.op == "*" else largest + abs(step.constant)
         if largest > LARGEST[step.type]:
             overflows.add(step.type)
-        if overflows and (step.is_cast or not math.isfinite(size) or (step.op == "/" and not size)):
-            return frozenset()
+        if step.is_cast:
+            ordered, overflows = ordered | overflows, set()
         largest = min(largest, LARGEST[step.type])
-    return frozenset(overflows)
+    return frozenset(ordered if are_ordered else overflows)
 
 
 @lru_cache(maxsize=1 << 10)

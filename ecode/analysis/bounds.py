@@ -30,6 +30,7 @@ from ecode.typed import (
     TypedProgram,
     walk,
 )
+from ecode.typed.walking import is_null_number
 from ecode.types import Basic, Kind
 
 _TURNED = {"<": ">", "<=": ">=", ">": "<", ">=": "<=", "==": "=="}
@@ -57,7 +58,7 @@ class Bound:
 
 
 def program_to_bounds(program: TypedProgram) -> tuple[Bound, ...]:
-    """The comparisons with constants that every passing event meets; none for a program with state.
+    """The comparisons with constants that every passing event meets; none with state, or `NULL` as a number.
 
     For an event that fails one of them the program returns 0, and neither traps nor has an effect.
 
@@ -69,7 +70,7 @@ def program_to_bounds(program: TypedProgram) -> tuple[Bound, ...]:
     x > 5.0
     n <= 7
     """
-    if program.statics:
+    if program.statics or any(is_null_number(node, program.source) for node in walk(program.body)):
         return ()
     return tuple(_of_statements(flat_statements(program.body)))
 

@@ -21,7 +21,9 @@ from ecode.typed import (
     AddressOf,
     Arithmetic,
     Assign,
+    Call,
     Character,
+    Choice,
     CompoundAssign,
     Constant,
     Convert,
@@ -353,7 +355,9 @@ def _cast(context: Context, node: syntax.Cast) -> Expression:
         converted = to_number(operand, number)
         if isinstance(converted, Constant):
             return replace(converted, given=None)
-        return replace(converted, is_cast=True) if isinstance(converted, Convert | Arithmetic | Negate) else converted
+        if isinstance(converted, Convert | Arithmetic | Negate | Call | Choice):
+            return replace(converted, is_cast=True)
+        return converted
     if isinstance(type_, Pointer):
         if is_null(operand):
             return Constant(node.at, type_, None)
@@ -388,7 +392,7 @@ def _unset(context: Context, node: syntax.Call) -> Unset:
     field = context.structs[where.struct].find(where.name)
     assert field is not None
     if field.notes.null_bit is None and field.type != STRING and not isinstance(field.type, Pointer):
-        hint = Remedy("write the format of the output with {nulls}=mask or {nulls}=pointer")
+        hint = Remedy("write the format of the output with {nulls}=mask or {nulls}=pointer; in a read, assign NULL")
         raise context.wrong_type(node.at, f"{place_text(where)} cannot be null", hint)
     return Unset(node.at, None, where)
 

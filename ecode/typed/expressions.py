@@ -96,12 +96,13 @@ class Logical(Typed):
 
 @dataclass(frozen=True, slots=True)
 class Choice(Typed):
-    """`condition ? then : otherwise`; a `type` of None is void."""
+    """`condition ? then : otherwise`; a `type` of None is void. `is_cast` is as in `Arithmetic`."""
 
     type: ValueType | None
     condition: Expression
     then: Expression
     otherwise: Expression
+    is_cast: bool = field(default=False, compare=False, repr=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -150,9 +151,12 @@ class CopyRecord(Typed):
 
 @dataclass(frozen=True, slots=True)
 class Call(Typed):
+    """`is_cast` is as in `Arithmetic`."""
+
     type: ValueType | None
     function: Function
     arguments: tuple[Expression, ...]
+    is_cast: bool = field(default=False, compare=False, repr=False)
 
 
 @dataclass(frozen=True, slots=True)

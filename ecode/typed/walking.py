@@ -2,16 +2,29 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator
 from dataclasses import fields, replace
 from typing import Any, cast
 
 from ecode.environment import Mode
-from ecode.typed.expressions import AddressOf, Assign, Call, CompoundAssign, CopyRecord, Expression, Read, Unset
+from ecode.typed.expressions import (
+    AddressOf,
+    Assign,
+    Call,
+    CompoundAssign,
+    Constant,
+    CopyRecord,
+    Expression,
+    Read,
+    Unset,
+)
 from ecode.typed.places import Element, FieldOf, Local, Parameter, Place, Target, Typed, Variable
 
 _PLAIN = frozenset({"at", "type", "op", "name", "struct", "param", "variable", "resizes"})
 """Frequent attributes that never hold nodes."""
+
+_NULL = re.compile(r"NULL\b")
 
 _BRANCHES: dict[type, tuple[str, ...]] = {}
 
@@ -171,3 +184,8 @@ def place_text(place: Place) -> str:
 def value_text(value: Expression) -> str:
     """The place that a value was read from, or `...`."""
     return place_text(value.place) if isinstance(value, Read) else "..."
+
+
+def is_null_number(node: Typed, source: str) -> bool:
+    """Whether a node is the word `NULL` in the place of a number. It is zero in E-code, and a null for readers."""
+    return isinstance(node, Constant) and node.value == 0 and _NULL.match(source, node.at) is not None

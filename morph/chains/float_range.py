@@ -1,89 +1,163 @@
 """Ends a record where a program would store a float that has overflowed, unless it has a cast.
 
 An operation overflows if its operands are finite and its result is infinite, other than by a division by zero. That
-matters only if the assigned value is not finite, so `fmin(x * 1e10, 5)` and `1 / (1 + exp(-x))` pass.
+matters only if the assigned value is not finite, so `fmin(x * 1e10, 5)` and `1 / (1 + exp(-x))` pass. A variable
+only remembers the overflow in a flag, for the values that are made of it. So does a field that the program may still
+limit, until the program ends.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Collection
+from collections import Counter
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from functools import partial, reduce
 from typing import cast
 
 from ecode.passes.written_fields import field_path
 from ecode.typed import (
+    AddressOf,
     Arithmetic,
     Assign,
+    Block,
     Call,
     Choice,
     Compare,
     CompoundAssign,
     Constant,
     Convert,
+    CopyRecord,
+    Evaluate,
     Expression,
     Local,
     Logical,
     Negate,
     Not,
+    Place,
     Read,
+    Return,
     Sequence,
     Typed,
     TypedProgram,
+    Unset,
+    ValueType,
+    Variable,
     children,
     place_text,
     rewritten,
-    root,
+    static_path,
+    walk,
 )
 from ecode.typed.walking import has_effect, is_of_output, with_children
 from ecode.types import FLOAT32, FLOAT64, INT32, Basic
-from morph.chains.null_flags.nodes import after
+from morph.chains.null_flags.nodes import after, assign, negate, number, read
 from morph.chains.traps import Traps
 from morph.linear import LARGEST
 from morph.refusals import MISFIT
 from morph.units import Path
 
-_GROWING = frozenset({"exp", "exp2", "expm1", "cosh", "sinh", "pow", "hypot", "ldexp", "scalbn", "scalbln"})
-"""The functions that can overflow. A variable may take their infinity, as the `e` of `1 / (1 + e)` does."""
+_GROWING = frozenset({"exp", "exp2", "expm1", "cosh", "sinh", "tgamma", "pow", "hypot", "ldexp", "scalbn", "scalbln"})
+"""The functions that can overflow."""
+
+type _Holder = Variable | Path
+"""A variable or a field of the output, which may hold an overflow for a while."""
 
 
 def check_float_range(program: TypedProgram, unwanted: Collection[Path]) -> TypedProgram:
     """Add the check to each assignment that may overflow, except to some fields of the output."""
-    traps = Traps(program)
+    flagged = set[_Holder]()
+    while True:
+        checker = _Checker(program, unwanted, flagged)
+        body = rewritten(program.body, checker.check)
+        if checker.flags.keys() == flagged:
+            break
+        flagged = set(checker.flags)
+    last = tuple(checker.check_fields())
 
-    def check(written: Typed) -> Typed:
+    def check_return(node: Typed) -> Typed:
+        return Block(node.at, (*last, node)) if isinstance(node, Return) else node
+
+    return checker.traps.finish(rewritten(body, check_return) if last else body, *last)
+
+
+class _Checker:
+    """`flagged` are the holders that are known to get overflows. `flags` has these, and those that are found."""
+
+    def __init__(self, program: TypedProgram, unwanted: Collection[Path], flagged: set[_Holder]) -> None:
+        self.traps = Traps(program)
+        self._unwanted = unwanted
+        self._waiting = _list_waiting(program)
+        self.flags = {holder: self.traps.declare(INT32) for holder in self._waiting if holder in flagged}
+
+    def check(self, written: Typed) -> Typed:
         node = _expand(written) if isinstance(written, CompoundAssign) and _is_float(written) else written
         if not (isinstance(node, Assign) and _is_float(node)):
             return written
-        path = field_path(node.place)
-        if is_of_output(node.place) and path in unwanted:
+        path, holder = field_path(node.place), _find_holder(node.place)
+        if is_of_output(node.place) and path in self._unwanted and holder not in self._waiting:
             return written
-        is_variable = isinstance(base := root(node.place), Local) and not base.variable.is_static
-        watcher = _Watcher(traps, frozenset() if is_variable else _GROWING)
+        watcher = _Watcher(self.traps, self.flags)
         value = watcher.watch(node.value)
-        if not watcher.overflows:
+        if not watcher.overflows and holder not in self.flags:
             return written
-        at, before = traps.at, list[Expression]()
-        kept = traps.keep(value, before)
-        has_overflowed = reduce(partial(Arithmetic, at, INT32, "|"), watcher.overflows)
-        is_right = Logical(at, INT32, "||", _is_finite(kept), Not(at, INT32, has_overflowed))
-        trap = traps.add(path or (place_text(node.place),), f"({node.type}) {MISFIT}")
-        return replace(node, value=after([*before, traps.require(is_right, trap)], kept))
+        at, before = self.traps.at, list[Expression]()
+        kept = self.traps.keep(value, before)
+        has_overflowed = reduce(partial(Arithmetic, at, INT32, "|"), watcher.overflows or [number(at, 0)])
+        is_wrong = Logical(at, INT32, "&&", negate(_is_finite(replace(kept, at=at))), has_overflowed)
+        if holder is not None and holder in self._waiting:
+            flag = self.flags.get(holder) or self.flags.setdefault(holder, self.traps.declare(INT32))
+            return replace(node, value=after([*before, assign(flag, is_wrong)], kept))
+        trap = self.traps.add(path or (place_text(node.place),), f"({node.type}) {MISFIT}")
+        return replace(node, value=after([*before, self.traps.require(negate(is_wrong), trap)], kept))
 
-    return traps.finish(rewritten(program.body, check))
+    def check_fields(self) -> Iterator[Evaluate]:
+        """Give the checks of the fields that have waited for the end."""
+        for holder, flag in self.flags.items():
+            if not isinstance(holder, Variable) and holder not in self._unwanted:
+                trap = self.traps.add(holder, f"({self._waiting[holder]}) {MISFIT}")
+                yield Evaluate(trap.at, self.traps.require(negate(read(flag)), trap))
+
+
+def _find_holder(place: Place) -> _Holder | None:
+    if isinstance(place, Local):
+        return None if place.variable.is_static else place.variable
+    return field_path(place) if is_of_output(place) and static_path(place) is not None else None
+
+
+def _list_waiting(program: TypedProgram) -> dict[_Holder, ValueType]:
+    """List the holders whose check can wait: variables, and fields that are compared and assigned again.
+
+    No pointer or copy of a structure may take their values unseen.
+    """
+    nodes = list(walk(program.body))
+    stored = [node.place for node in nodes if isinstance(node, Assign | CompoundAssign) and _is_float(node)]
+    counts = Counter(map(_find_holder, stored))
+    tests = (part for node in nodes if isinstance(node, Compare) for part in walk(node))
+    compared = {_find_holder(part.place) for part in tests if isinstance(part, Read)}
+    taken = [node.place for node in nodes if isinstance(node, AddressOf | Unset | CopyRecord)]
+    taken += [node.source for node in nodes if isinstance(node, CopyRecord)]
+    if any(map(is_of_output, taken)):
+        compared.clear()
+    pointed = set(map(_find_holder, taken))
+    return {
+        holder: place.type
+        for place in stored
+        if (holder := _find_holder(place)) and holder not in pointed
+        if isinstance(holder, Variable) or (holder in compared and counts[holder] > 1)
+    }
 
 
 class _Watcher:
     """Keeps the operands and the result of each operation that may overflow.
 
     Attributes:
-        overflows: for each of them, whether it has.
+        overflows: for each of them, and for each flagged holder that is read, whether it has.
     """
 
-    def __init__(self, traps: Traps, functions: frozenset[str]) -> None:
+    def __init__(self, traps: Traps, flags: Mapping[_Holder, Local]) -> None:
         self._traps = traps
-        self._functions = functions
+        self._flags = flags
         self.overflows: list[Expression] = []
 
     def watch[N: Typed](self, node: N) -> N:
@@ -91,15 +165,19 @@ class _Watcher:
 
     def _watch(self, node: Typed) -> Typed:
         match node:
+            case _ if getattr(node, "is_cast", False):
+                pass
+            case Read() | Assign() if (holder := _find_holder(node.place)) in self._flags:
+                self.overflows.append(read(self._flags[holder]))
             case Choice():
                 return replace(node, then=self.watch(node.then), otherwise=self.watch(node.otherwise))
             case Sequence():
                 return replace(node, last=self.watch(node.last))
-            case Arithmetic(is_cast=False) | Convert(is_cast=False) if _find_largest(node) > LARGEST[node.type]:
+            case Arithmetic() | Convert() if _find_largest(node) > LARGEST[node.type]:
                 return self._note(node)
-            case Call() if node.function.name in self._functions:
+            case Call() if node.function.name in _GROWING:
                 return self._note(node)
-            case Arithmetic(is_cast=False) | Convert(is_cast=False) | Negate(is_cast=False) | Call():
+            case Arithmetic() | Convert() | Negate() | Call():
                 return with_children(node, self.watch)
         return node
 
@@ -121,7 +199,7 @@ class _Watcher:
         ]
         if isinstance(node, Arithmetic) and node.op == "/":
             tests.append(_is_not_zero(operands[1]))
-        elif isinstance(node, Call) and node.function.name == "pow":
+        elif isinstance(node, Call) and node.function.name in ("pow", "tgamma"):
             tests.append(_is_not_zero(operands[0]))
         self.overflows.append(reduce(partial(Arithmetic, at, INT32, "&"), tests))
         return assigned

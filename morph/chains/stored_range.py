@@ -18,7 +18,7 @@ from functools import partial
 
 from ecode.semantics.arithmetic import Number, compute, convert, is_floating, is_signed, limits, plain
 from ecode.types import Basic, Kind
-from morph.linear import Operation, Operations, apply_exactly, holds
+from morph.linear import Operation, Operations, apply_exactly, holds, list_overflows
 
 _SUMS = ("+", "-", "from", "*")
 _BITS = {4: ("f", "I"), 8: ("d", "Q")}
@@ -38,6 +38,8 @@ def needs_check(operations: Operations) -> bool:
 
 def find_stored_range(operations: Operations) -> tuple[Number, Number] | None:
     """Return the least and the greatest number that fit, or None if all do. Raises UnorderedError."""
+    if list_overflows(operations) and list_overflows(operations, are_ordered=True):
+        raise UnorderedError  # an infinite result does not show which it was
     if all(is_floating(step.type) or step == operations[0] for step in operations[1:]):
         return None
     if any(step.type.kind not in (Kind.INTEGER, Kind.UNSIGNED, Kind.FLOAT) for step in operations):

@@ -6,6 +6,7 @@ steps fill from it.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection
 from contextlib import suppress
 
@@ -19,6 +20,9 @@ from morph.planning.columns import fold, record_to_folded
 from morph.transforms import Route, Transform, TransformGraph, list_hops
 from morph.twins import list_fixed_arrays, with_marked_elements
 from morph.units import Path, record_to_fields, record_to_leaves
+
+_OWN_ELEMENT = re.compile(r"\[(?!i\d+_*\])|^\s*\{[^;]*$")
+"""An index that is no generated counter, or a list of elements in `upgrade`."""
 
 
 def find_padded(graph: TransformGraph, route: Route) -> set[Path]:
@@ -71,8 +75,14 @@ def _list_padding_steps(history: History) -> list[Transform]:
     padding = []
     for step in (step for written in graph.transforms for step in (written, written.invert())):
         source, target = graph.record(step.source), graph.record(step.target)
-        # Most steps keep their fixed arrays, and need not be compiled for this.
-        if source and target and not list_fixed_arrays(target).items() <= list_fixed_arrays(source).items():
+        if source and target and _may_pad(step, source, target):
             with suppress(MorphError):  # a read that takes the step reports it
                 padding += [step] * bool(find_padded(graph, list_hops(step)))
     return padding
+
+
+def _may_pad(step: Transform, source: Record, target: Record) -> bool:
+    """Most steps keep their fixed arrays and leave them to generated loops. They need not be compiled for this."""
+    arrays = list_fixed_arrays(target).items()
+    texts = (step.ecode, *(text or "" for _, text in step.upgrade))
+    return bool(arrays) and (not arrays <= list_fixed_arrays(source).items() or any(map(_OWN_ELEMENT.search, texts)))

@@ -17,10 +17,11 @@ from __future__ import annotations
 import math
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import reduce
+from typing import override
 
 from ecode.syntax import tree as syntax
 from ecode.types import CHAR, FLOAT32, FLOAT64, Field, Notes, Record
@@ -104,6 +105,19 @@ def find_scale_doubts(text: str, source: Record, prefix: str, target: Field) -> 
     elif constant and not has_mismatch:
         doubts.append(ScaleDoubt(f"the constant {constant} counts as a stored number", f"{_CAST}; {question}"))
     return doubts
+
+
+def list_roundings(node: syntax.Node) -> Iterator[Fraction]:
+    """Give the constants that may round a node, if it is a division: the 50 and the 99 for `/ 100`."""
+    divisors: list[syntax.Node] = []
+    match node:
+        case syntax.Binary(op="/", right=divisor) | syntax.Assign(op="/", value=divisor):
+            divisors = [divisor]
+        case syntax.Operations():
+            divisors = [step.operand for step in node.rest if step.op == "/"]
+    for divisor in divisors:
+        if isinstance(divisor, syntax.NumberLiteral) and isinstance(divisor.value, int):
+            yield from (Fraction(divisor.value, 2), Fraction(divisor.value - 1))
 
 
 class ScaleFollower(ABC):
@@ -302,6 +316,19 @@ class _ExpressionFollower(ScaleFollower):
         super().__init__(has_times=has_times)
         self._reader = reader
         self._units: set[str] = set()
+        self._roundings = set[Fraction]()
+        """The constants that may round the quotient that is being followed."""
+
+    @override
+    def follow(self, node: syntax.Expression) -> Amount:
+        self._roundings.update(list_roundings(node))
+        return super().follow(node)
+
+    @override
+    def _to_stored(self, amount: Amount, model: Amount) -> Fraction | None:
+        """The 50 of `(fee + 50) / 100` is a stored number, so no correction may scale it."""
+        is_rounding = len(amount.factors) == 1 and amount.factors[0] in self._roundings
+        return None if is_rounding else super()._to_stored(amount, model)
 
     def correct(self, target: Field) -> str:
         result, wanted = self.follow(self._reader.tree), self.measure(Term("", field=target))

@@ -8,6 +8,7 @@ shared_counts  mends the programs that resize an array and never fill it
 inner_units    mends the programs that ignore the unit of a map or a list of lists
 padding        makes null the elements of a fixed array that a program leaves out
 fillings       finds these elements
+open_loops     finds the loops whose input decides which those are
 misread_units  mends the factors of `nmile` and the other units that Pint takes for others
 read_upgrades  adds or corrects the inverses of a step
 

@@ -16,14 +16,11 @@ from ecode.typed import (
     Block,
     Compare,
     Constant,
-    Convert,
     CopyRecord,
-    Declare,
     Element,
     Evaluate,
     Expression,
     FieldOf,
-    Goto,
     If,
     Local,
     Loop,
@@ -44,6 +41,7 @@ from morph.analysis.marks import find_marked, find_tested
 from morph.analysis.pointees import without_pointees
 from morph.analysis.slots import list_prefixes
 from morph.effects import parameter_type
+from morph.stored_steps.open_loops import OpenLoop, find_open_loop, to_variable, unconverted
 from morph.twins import list_fixed_arrays
 from morph.units import Path, overlaps
 
@@ -53,8 +51,8 @@ _NANS = re.compile(r"for \((i\d+_*) = \d+; \1 < \d+; \1\+\+\) [^\n;]+\[\1\] = 0\
 _FROM_ZERO = re.compile(r"for \((\w+) = 0; \1 <=? \d+; \1\+\+\)")
 """A loop that need not be followed round by round."""
 
-type _Counters = Mapping[Variable, tuple[int | None, Loop, int]]
-"""For the counters of loops: the constant bound, or None if the input decides; the loop; and its branch."""
+type _Counters = Mapping[Variable, tuple[int, Loop, int]]
+"""For the counters of loops: the constant bound, the loop and its branch."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,15 +70,6 @@ class Site:
     around: int
 
 
-@dataclass(frozen=True, slots=True)
-class OpenLoop:
-    """A loop whose rounds the input decides, and whose counter is the index of an element that it writes."""
-
-    site: Site = field(compare=False)
-    at: int
-    counter: str
-
-
 @dataclass(slots=True)
 class Filling:
     """How a program fills one fixed array.
@@ -92,7 +81,8 @@ class Filling:
         nulls: the statements that stand for a `NULL` in a list, each with its index.
         nans: the offsets of the loops that pad it with NaN.
         sets_marks: whether the program makes elements null itself.
-        loops: the open loop of each write. None stands for any other use of the array.
+        open_writes: the writes in open loops.
+        has_other_uses: whether the program also writes the array elsewhere, or reads it.
     """
 
     length: int
@@ -101,12 +91,13 @@ class Filling:
     nulls: list[tuple[Site, int]] = field(default_factory=list)
     nans: list[int] = field(default_factory=list)
     sets_marks: bool = False
-    loops: set[OpenLoop | None] = field(default_factory=set)
+    open_writes: list[tuple[Site, OpenLoop]] = field(default_factory=list)
+    has_other_uses: bool = False
 
     @property
-    def open_loop(self) -> OpenLoop | None:
-        """The loop that alone fills the array, if the input decides how far."""
-        return next(iter(self.loops)) if len(self.loops) == 1 else None
+    def is_open(self) -> bool:
+        """Whether one open loop alone fills the array."""
+        return not self.has_other_uses and len({loop.at for _, loop in self.open_writes}) == 1
 
 
 @lru_cache(maxsize=1 << 9)
@@ -121,8 +112,8 @@ def find_fillings(program: Program) -> Mapping[Path, Filling]:
     finder.visit(body, {}, 0)
     read = {field_path(node.place) for node in walk(body) if isinstance(node, Read) and is_of_output(node.place)}
     for path in (path for path in fillings if overlaps(path, read)):
-        fillings[path].loops.add(None)
-    return {path: one for path, one in fillings.items() if one.nulls or one.open_loop or (one.sites and one.unwritten)}
+        fillings[path].has_other_uses = True
+    return {path: one for path, one in fillings.items() if one.nulls or one.is_open or (one.sites and one.unwritten)}
 
 
 @dataclass(slots=True)
@@ -133,7 +124,7 @@ class _Finder:
     fillings: Mapping[Path, Filling]
     written: Mapping[int, Place]
     find_indexes: Callable[[], Mapping[int, set[int | None]]]
-    _entered: list[Loop] = field(default_factory=list)
+    _entered: list[Loop | If] = field(default_factory=list)
 
     def visit(self, node: Typed, loops: _Counters, branch: int) -> None:
         """Note the writes of a statement.
@@ -157,9 +148,11 @@ class _Finder:
                 self._entered.pop()
             case If():
                 self._note_unknown(node.condition)
+                self._entered.append(node)
                 self.visit(node.then, loops, id(node.then))
                 if node.otherwise and not self._note_null(node):
                     self.visit(node.otherwise, loops, id(node.otherwise))
+                self._entered.pop()
             case Evaluate(expression=Assign(place=place, value=value) as assignment):
                 self._note_unknown(value)
                 if marked := find_marked(place, self.program.checked.structs):
@@ -171,25 +164,12 @@ class _Finder:
             case _:
                 self._note_unknown(node)
 
-    def _find_bound(self, loop: Loop) -> Iterator[tuple[Variable, int | None]]:
-        if loop.condition and loop.step and self._depends_on_input(loop.condition):
-            stepped = (node.variable for node in walk(loop.step) if isinstance(node, Local))
-            yield from ((own, None) for own in stepped if writes([loop.step], own) and not writes([loop.body], own))
+    def _find_bound(self, loop: Loop) -> Iterator[tuple[Variable, int]]:
         match loop.condition:
             case Compare(op="<" | "<=" as op, left=left, right=right) if loop.tests_first:
-                variable, bound = _to_variable(left), _to_constant(right)
+                variable, bound = to_variable(left), _to_constant(right)
                 if variable and bound is not None and not writes([loop.body], variable):
                     yield variable, bound + (op == "<=")
-
-    def _depends_on_input(self, value: Typed, followed: frozenset[Variable] = frozenset()) -> bool:
-        """Whether a value reads a record, or a variable that is assigned such a value."""
-        places = [root(node.place) for node in walk(value) if isinstance(node, Read)]
-        variables = {place.variable for place in places if isinstance(place, Local)} - followed
-        if not all(isinstance(place, Local) for place in places):
-            return True
-        nodes = (node for node in walk(self.program.checked.body) if isinstance(node, Assign | Declare))
-        given = (node for node in nodes if any(writes([node], variable) for variable in variables))
-        return any(self._depends_on_input(node, followed | variables) for node in given)
 
     def _list_written(self, node: Typed) -> set[Path]:
         return {path for part in walk(node) for path in written_paths(part, self.program.checked.structs)}
@@ -208,7 +188,7 @@ class _Finder:
     def _fill_whole(self, paths: Sequence[Path]) -> None:
         for path in self.fillings.keys() & paths:
             self.fillings[path].unwritten.clear()
-            self.fillings[path].loops.add(None)
+            self.fillings[path].has_other_uses = True
 
     def _note_mark(self, marked: Place) -> None:
         if filling := self.fillings.get(field_path(marked)):
@@ -235,6 +215,8 @@ class _Finder:
 
     def _note_write(self, assignment: Assign | CopyRecord, loops: _Counters, branch: int) -> None:
         place = assignment.place
+        if is_of_output(place) and not field_path(place):  # `old = new`
+            self._fill_whole(list(self.fillings))
         if not (is_of_output(place) and field_path(place)):
             self._note_unknown(assignment if field_path(place) else place)
             return
@@ -251,13 +233,16 @@ class _Finder:
             array = place.array if isinstance(place, Element) else None
             if isinstance(place, Element) and isinstance(array, FieldOf) and field_path(array) in self.fillings:
                 filling, site = self.fillings[field_path(array)], Site(start, array.at, start)
-                index, counter = _to_constant(place.index), _to_variable(place.index)
-                filling.loops.add(self._find_open_loop(site, array, counter, loops))
+                index, counter = _to_constant(place.index), to_variable(place.index)
+                if open_loop := find_open_loop(self.program.checked.body, self._entered, place):
+                    filling.open_writes.append((site, open_loop))
+                else:
+                    filling.has_other_uses = True
                 if index is not None:
                     filling.unwritten.discard(index)
                     filling.sites.setdefault(branch, site)
-                elif counter is not None and counter in loops and (bound := loops[counter][0]) is not None:
-                    _, loop, outer = loops[counter]
+                elif counter is not None and counter in loops:
+                    bound, loop, outer = loops[counter]
                     is_plain = _FROM_ZERO.match(self.program.source, loop.at)
                     reached = None if is_plain else self._list_reached(place)
                     filling.unwritten -= reached or {index for index in filling.unwritten if index < bound}
@@ -273,46 +258,14 @@ class _Finder:
                     filling.unwritten.clear()
             place = place.array if isinstance(place, Element) else place.record
 
-    def _find_open_loop(
-        self, site: Site, array: FieldOf, counter: Variable | None, loops: _Counters
-    ) -> OpenLoop | None:
-        """Find the open loop of a write, if it passes one array and runs only once for that."""
-        if (
-            counter is None
-            or counter not in loops
-            or any(isinstance(node, Goto) for node in walk(self.program.checked.body))
-        ):
-            return None
-        bound, loop, _ = loops[counter]
-        indexes = [part.index for part in walk(array) if isinstance(part, Element)]
-        choosing = {loops[own][1].at for own in map(_to_variable, indexes) if own and own in loops}
-        outer = {other.at for other in self._entered if other.at < loop.at}
-        is_once = choosing == outer and not any(
-            writes([loop], part.variable) for part in walk(array) if isinstance(part, Local)
-        )
-        return OpenLoop(site, loop.at, counter.name) if bound is None and is_once else None
-
     def _list_reached(self, element: Element) -> set[int] | None:
         """List the values of an index; None if it may have any."""
         indexes = self.find_indexes().get(id(element), {None})
         return None if None in indexes else {index for index in indexes if index is not None}
 
 
-def _unconverted(value: Expression) -> Expression:
-    while isinstance(value, Convert) and not value.is_cast:
-        value = value.value
-    return value
-
-
 def _to_constant(value: Expression) -> int | None:
-    match _unconverted(value):
+    match unconverted(value):
         case Constant(value=int(number)):
             return number
-    return None
-
-
-def _to_variable(value: Expression) -> Variable | None:
-    match _unconverted(value):
-        case Read(place=Local(variable=variable)):
-            return variable
     return None

@@ -30,7 +30,7 @@ from ecode.types import INT32, STRING, Array, Field, Pointer, Record, without_po
 from morph.effects import parameter_type
 from morph.places import member
 from morph.refusals import TRAP, remark
-from morph.stored_steps.fillings import Filling, OpenLoop, Site, find_fillings
+from morph.stored_steps.fillings import Filling, Site, find_fillings
 from morph.twins import with_marked_elements
 from morph.units import Path, record_to_fields
 
@@ -71,7 +71,8 @@ def _edit(program: Program, target: Record, fillings: Mapping[Path, Filling]) ->
     text = program.source
     marks = {path: record_to_fields(target)[path].notes.null_items for path in fillings}
     edits = [edit for path, filling in fillings.items() for edit in _list_edits(program, path, marks[path], filling)]
-    for start, end, replacement in sorted(edits, key=lambda edit: edit[:2], reverse=True):
+    # Where two statements touch, the brace that closes the first comes before the one that opens the second.
+    for start, end, replacement in sorted(edits, key=lambda edit: (*edit[:2], edit[2].startswith("{")), reverse=True):
         text = text[:start] + replacement + text[end:]
     params = [replace(param, type=target) if param.mode is Mode.OUT else param for param in program.params]
     return ecode.compile(text, params, INT32 if program.checked.returns else None, limits=program.limits)
@@ -83,8 +84,8 @@ def _list_edits(program: Program, path: Path, marks: str | None, filling: Fillin
     for site, index in filling.nulls if marks else ():
         mark = member(_spell_holder(text, site), marks or "")
         yield site.statement, text.index("\n", site.statement), f"{mark}[{index}] = 1;"
-    if marks and (loop := filling.open_loop):
-        yield from _mark_by_rounds(program, loop, member(_spell_holder(text, loop.site), marks), filling.length)
+    if marks and filling.is_open:
+        yield from _mark_unreached(program, marks, filling)
         return
     for site in filling.sites.values() if filling.unwritten else ():
         holder = _spell_holder(text, site)
@@ -103,14 +104,20 @@ def _list_edits(program: Program, path: Path, marks: str | None, filling: Fillin
         yield (rest.end(), rest.end(), "\n}") if rest else (end, end, " }")
 
 
-def _mark_by_rounds(program: Program, loop: OpenLoop, marks: str, length: int) -> Iterator[_Edit]:
-    """All elements are null before the loop, and each round takes back the mark of its own."""
-    tokens = _list_tokens(program, loop.at)
-    body, end, index = tokens[_skip_to(tokens, 1, ")")].at, _find_end(program, loop.at), loop.counter
-    nulling = f"for ({_COUNTER} = 0; {_COUNTER} < {length}; {_COUNTER}++) {marks}[{_COUNTER}] = 1;"
-    yield loop.at, loop.at, f"{{ long {_COUNTER}; {nulling} "
-    yield body, body, f"{{ if ({index} >= 0 && {index} < {length}) {marks}[{index}] = 0; "
-    yield end, end, " } }"
+def _mark_unreached(program: Program, name: str, filling: Filling) -> Iterator[_Edit]:
+    """All elements are null before an open loop, and each round takes back the mark of the element that it reaches."""
+    before = set[tuple[int, str]]()
+    for site, loop in filling.open_writes:
+        marks, index, length = member(_spell_holder(program.source, site), name), loop.counter, filling.length
+        nulling = f"for ({_COUNTER} = 0; {_COUNTER} < {length}; {_COUNTER}++) {marks}[{_COUNTER}] = 1;"
+        clearing = f"if ({index} >= 0 && {index} < {length}) {marks}[{index}] = 0;"
+        guard = f"if ({loop.guard}) " * bool(loop.guard)
+        before |= {(loop.at, f"long {_COUNTER}; {guard}{nulling}"), (site.statement, clearing)}
+        before |= {(loop.branch, guard + clearing)} if loop.branch else set()
+    for start, statement in sorted(before):
+        end = _find_end(program, start)
+        yield start, start, f"{{ {statement} "
+        yield end, end, " }"
 
 
 def _spell_holder(text: str, site: Site) -> str:
@@ -126,14 +133,10 @@ def _list_ranges(indexes: set[int]) -> Iterator[tuple[int, int]]:
 
 def _find_end(program: Program, start: int) -> int:
     """Return the offset behind the statement that begins at an offset."""
-    tokens = _list_tokens(program, start)
-    return tokens[_skip_statement(tokens, 0) - 1].at + 1
-
-
-def _list_tokens(program: Program, start: int) -> list[Lexeme]:
     lexer = Lexer(program.source, program.type_names, program.limits.nesting)
     lexer.position = start
-    return list(lexer.rest())
+    tokens = list(lexer.rest())
+    return tokens[_skip_statement(tokens, 0) - 1].at + 1
 
 
 def _skip_statement(tokens: Sequence[Lexeme], first: int) -> int:

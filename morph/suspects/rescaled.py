@@ -33,7 +33,7 @@ from morph.shortform.exact import COMPARISONS
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.factors import units_to_scale
 from morph.shortform.numbers import count_decimals
-from morph.shortform.scales import KEEPING, PER_SECOND, Amount, ScaleFollower, is_scaled, list_scales
+from morph.shortform.scales import KEEPING, PER_SECOND, Amount, ScaleFollower, is_scaled, list_roundings, list_scales
 from morph.shortform.terms import RANKS, Term, join
 from morph.suspects.lines import Assignment, ProgramText, ValueMistake, apply_corrections, walk_syntax
 from morph.suspects.other_units import is_float
@@ -77,7 +77,7 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         """Whether the current value has cast a stored number. A plain number that is added to it is then one too."""
         self._operator = "="
         """That by which a constant meets another amount."""
-        self._stored_numbers = {*_list_roundings(text)}
+        self._stored_numbers = {one for node in walk_syntax(text.body) for one in list_roundings(node)}
         """The whole constants that round a quotient, or that a decimal has been compared with."""
         self._unrounded: dict[HeldValue[Amount], HeldValue[Amount]] = {}
         """For each write that comes from a float which is not rounded, the write that may cut off its fraction."""
@@ -380,9 +380,15 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
                 return stored
             self._stored_numbers.add(size)
             return None
-        if self._operator != "=" and (size == Fraction(1, 2) or any(map(is_temperature, model.units))):
+        rounds = size == Fraction(1, 2) and not self._is_sum_of_inputs(model.term)
+        if self._operator != "=" and (rounds or any(map(is_temperature, model.units))):
             return None  # it rounds, or is an offset
         return None if size.denominator == 1 and size in self._stored_numbers else stored
+
+    def _is_sum_of_inputs(self, term: Term) -> bool:
+        """Whether a term only adds fields, and so has no fraction of a stored number."""
+        parts = re.split(r" [-+] ", re.sub(r"\[\w*\]|[()*]", "", term.text))
+        return all(tuple(part.split(".")) in self.inputs for part in parts)
 
     @override
     def _spell_product(self, term: Term, factor: int) -> Term:
@@ -395,17 +401,6 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
     def _spell_dividend(self, dividend: Term, divisor: Term) -> Term:
         """A cast would also say that its scale is meant."""
         return dividend if re.fullmatch(r"\d+\.\d*", divisor.text) else join("*", dividend, Term("1.0"), None)
-
-
-def _list_roundings(text: ProgramText) -> Iterator[Fraction]:
-    """Give the constants that may round a division of the program, as the 50 of `(fee + 50) / 100`."""
-    for node in walk_syntax(text.body):
-        match node:
-            case (
-                syntax.Binary(op="/", right=syntax.NumberLiteral(value=divisor))
-                | syntax.Assign(op="/", value=syntax.NumberLiteral(value=divisor))
-            ) if isinstance(divisor, int):
-                yield from (Fraction(divisor, 2), Fraction(divisor - 1))
 
 
 def _list_results(node: syntax.Node) -> list[syntax.Expression]:

@@ -372,7 +372,15 @@ def test_a_value_that_does_not_fit_is_named_beside_a_computed_column(tmp_path):
     assert raised.value.field == "$.k"
 
 
-@pytest.mark.parametrize("text", ["old.x = 1; old.x *= new.y;", "old.x += new.y;", "float own = new.y; old.x = own;"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "old.x = 1; old.x *= new.y;",
+        "old.x += new.y;",
+        "float own = new.y; old.x = own;",
+        "old.x = (double) (new.y * 4) / 4;",
+    ],
+)
 def test_no_assignment_makes_a_float32_infinite(tmp_path, text):
     old = {"r": {"x": "float32"}}
     with pbio.open_writer(tmp_path / "1.ffs", pbio.evolve(old, {"r": {"y": "float64"}}, text)) as writer:
@@ -389,6 +397,14 @@ OVERFLOWS = {
     "argument": ("old.x = sqrt(new.x * new.x);", "float64", 2.0, 2.0),
     "function": ("old.x = pow(10, new.x);", "float64", 2.0, 100.0),
     "variable": ("double own = new.x; own *= new.x; old.x = own;", "float64", 2.0, 4.0),
+    "function in a variable": (
+        "double p; int i; for (i = 0; i < 2; i++) p += exp(new.x); old.x = p;",
+        "float64",
+        0.0,
+        2.0,
+    ),
+    "limited on the other side": ("old.x = new.x * 100; if (old.x < 0) old.x = 0; return;", "float64", -2.0, 0.0),
+    "after a cast": ("old.x = (double) (new.x * 10) * 10;", "float64", 2.0, 200.0),
     "branch": ("old.x = new.x > 0 ? new.x * 100 : 0;", "float64", 2.0, 200.0),
 }
 
@@ -409,6 +425,9 @@ def test_a_float64_that_overflows_is_a_bad_record(folder, program, type_, mild, 
         ("new.x * new.x", -inf, inf),
         ("(double) (new.x * 100)", 1e307, inf),
         ("(double) (new.x * new.x)", 1e307, inf),
+        ("(double) exp(new.x)", 1000.0, inf),
+        ("(double) (new.x > 0 ? new.x * new.x : 0)", 1e307, inf),
+        ("(double) (new.x * 100) * 2", 1e307, inf),
         ("fmod(1, new.x * 100)", 1e307, 1.0),
         ("1 / (1 + exp(new.x))", 1000.0, 0.0),
         ("1 / new.x", 0.0, inf),
@@ -420,6 +439,14 @@ def test_an_infinity_passes_if_it_is_stored_ordered_exact_or_without_effect(fold
     old = pbio.Format.of(typed("float64"))
     send(folder, [given], pbio.evolve(old, old.record, f"#include <math.h>\n{{ old.id = new.id; old.x = {value}; }}"))
     assert read_x(folder, old) == [result]
+
+
+@pytest.mark.parametrize("own", ["old.x", "own"])
+def test_a_program_may_limit_a_float_after_it_has_overflowed(folder, own):
+    program = f"double own; {own} = new.x * 100; if ({own} > 1e6) {own} = 1e6; old.x = {own};"
+    old, new = evolve_by(program, typed("float64"), typed("float64"))
+    send(folder, [2.0, 1e307, -inf], new)
+    assert read_x(folder, old) == [200.0, 1e6, -inf]
 
 
 @pytest.mark.parametrize(

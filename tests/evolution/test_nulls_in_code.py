@@ -44,6 +44,8 @@ def ids(folder, **options):
         ("10 / (input.n + input.id - 2) > 0", [1, 3]),
         ('input.s != "ab"', [3]),
         ("!input.s", [2]),
+        ("input.n == NULL", [2]),
+        ("NULL != input.n + 1", [1, 3]),
         ("strlen(input.s) < 2", [3]),
         ('!strstr(input.s, "a")', [3]),
         ("input.v_count < 5", [1, 3]),
@@ -60,6 +62,11 @@ def test_a_filter_passes_no_record_by_a_null(folder, condition, expected):
         assert ids(folder, mode="DROPMALFORMED", **options) == [3]
     else:
         assert ids(folder, **options) == expected
+
+
+def test_a_test_for_null_skips_no_block_by_its_numbers(tmp_path):
+    write_schema(tmp_path / "1.ffs", pa.schema({"id": INT, "n": INT}), {"id": 1, "n": 0}, nulls="mask")
+    assert ids(tmp_path, filter="{ return input.n != NULL; }") == [1]
 
 
 def test_a_filter_passes_no_record_that_lacks_its_field(tmp_path):
@@ -86,6 +93,9 @@ RESULTS = [
     ("if (present(input.n) && input.n > 1) output.r = 7; else output.r = input.n + input.id;", INT, [7, None, 3]),
     ("if (present(input.n) || present(input.id)) output.r = input.n * 2 + 32;", INT, [36, None, 32]),
     ("output.r = input.n + i++; output.r = i;", INT, [1, 1, 1]),
+    ("output.r = input.id > 1 ? input.id : NULL;", INT, [None, 2, 3]),
+    ("output.r = input.n == NULL ? -1 : input.n;", INT, [2, -1, 0]),
+    ("output.r_count = 2; for (i = 0; i < 2; i++) output.r[i] = i ? NULL : 7;", INTS, [[7, None]] * 3),
     ("output.r = strlen(input.s);", INT, [2, None, 0]),
     ("output.r = ltoa(input.n);", pa.string(), ["2", None, "0"]),
     ('string own = input.s; output.r = own == "ab";', INT, [1, None, 0]),

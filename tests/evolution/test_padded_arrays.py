@@ -118,6 +118,12 @@ def test_a_list_may_have_null(elements, expected):
         ("int i; for (i = 0; i < new.id; i++) old.cells[i] = 7; for (; i < 3; i++) old.cells[i] = 0;", [7, 0, 0]),
         ("int i; for (i = 0; i < new.id; i++) old.cells[i] = 7; old.id = old.cells[2];", [7, 0, 0]),
         ("int i, j; for (j = 0; j < 2; j++) for (i = j; i < j + new.id; i++) old.cells[i] = 7;", [7, 7, 0]),
+        ("int i; for (i = 0; i < 3; i++) { if (i >= new.id) break; old.cells[i] = 7; }", [7, None, None]),
+        ("int i; for (i = 0; i < 3; i++) if (i < new.id) old.cells[i] = 7;", [7, None, None]),
+        ("int i = 0; while (i < new.id) {old.cells[i] = 1;old.cells[i] = 7;i++;}", [7, None, None]),
+        ("int i; for (i = 0; i < 3; i++) if (i < new.id) old.cells[i] = 7; else old.cells[i] = 9;", [7, 9, 9]),
+        ("int i; for (i = 0; i < 3; i++) if (i == new.id) old.cells[i] = 7;", [0, 7, 0]),
+        ("int i; for (i = 0; i <= new.id; i++) if (i == 5) old.id = 1; else if (i) old.cells[i] = 7;", [0, 7, None]),
         ("old.cells[2] = new.cells[0];", [None, None, 1]),
         ("old.cells[new.cells[0]] += 1;", [0, 1, 0]),
     ],
@@ -145,6 +151,27 @@ def test_a_loop_leaves_the_rest_null_in_each_structure_of_a_list():
     code = f"{{ int i, j; old.cells_count = new.cells_count; for (j = 0; j < new.cells_count; j++) {inner} }}"
     put(pbio.evolve(old, new, code, changes={}), {"id": 1, "cells": [{"mv": [1]}, {"mv": [2, 3]}]})
     assert read(readerFormat=old)["cells"] == [[{"mv": [1, None]}, {"mv": [2, 3]}]]
+
+
+@pytest.mark.parametrize(
+    ("code", "expected"),
+    [
+        ("int i; old.id = new.id; for (i = 0; i < new.id; i++) old.cells[i] = new.cells[i] * 10;", [40, None]),
+        ("old.id = new.id; old.cells[0] = 10;", [10, None]),
+        ("old = new; old.cells[0] = 10;", [10, 5]),
+    ],
+)
+def test_an_array_that_keeps_its_name_and_length_may_be_filled_in_part(code, expected):
+    put(pbio.evolve(SHORT, SHORT, f"{{ {code} }}"), {"id": 1, "cells": [4, 5]})
+    assert read(readerFormat=pbio.Format.of(SHORT))["cells"] == [expected]
+
+
+def test_a_loop_without_rounds_needs_no_structure_to_fill():
+    old = pack("cell[]", cell={"mv": "int16[2]"})
+    loop = "for (i = 0; i < new.cells_count; i++) old.cells[0].mv[i] = new.cells[i];"
+    new = pbio.evolve(old, pack("int16[]"), f"{{ int i; old.cells_count = new.cells_count > 0; {loop} }}", changes={})
+    put(new, {"id": 1, "cells": []}, {"id": 2, "cells": [4]})
+    assert read(readerFormat=old)["cells"] == [[], [{"mv": [4, None]}]]
 
 
 def test_a_list_of_headers_gives_nulls(tmp_path):

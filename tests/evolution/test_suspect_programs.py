@@ -264,6 +264,32 @@ def test_a_stored_step_that_adds_a_constant_to_a_decimal_is_doubted(tmp_path, st
     assert read_x(tmp_path, MONEY, transforms=find_entries(caught.value)) == [Decimal("2.5")]
 
 
+@pytest.mark.parametrize("is_reader_newer", [False, True])
+@pytest.mark.parametrize("text", ["fare + 5", "8 - fare"])
+def test_the_hint_for_a_stored_step_corrects_its_inverse_too(tmp_path, text, is_reader_newer):
+    old = {"trip": {"fee": MONEY}}
+    new = pbio.evolve(old, {"trip": {"fare": MONEY}}, changes={"fee": text}, strict=False)
+    write(tmp_path / "1.ffs", old, {"fee": Decimal("6.5")})
+    write(tmp_path / "2.ffs", new, {"fare": Decimal("1.5")})
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE") as caught:
+        pbio.read_arrow(tmp_path, readerFormat=new if is_reader_newer else old)
+    for reader, amount in ((old, "6.5"), (new, "1.5")):
+        table = pbio.read_arrow(tmp_path, readerFormat=reader, transforms=find_entries(caught.value))
+        assert table.column(0).to_pylist() == [Decimal(amount)] * 2
+
+
+@pytest.mark.parametrize("value", ["new.price + 0.5", "new.price + new.price - 0.50"])
+def test_a_half_beside_a_whole_stored_number_is_no_rounding(value):
+    with pytest.raises(pbio.PbioError, match=r"PBIO_DOUBTFUL_SCALE(?s:.*)\(long\) 50"):
+        pbio.evolve(older(MONEY), NEW, f"old.x = {value};", changes={})
+
+
+def test_no_hint_scales_the_constant_that_rounds_a_quotient():
+    with pytest.raises(pbio.PbioError, match="the constant 50 counts as a stored number") as caught:
+        pbio.evolve(older(MONEY), NEW, changes={"x": "(price + 50) / 100 * 100"})
+    assert "5000" not in caught.value.hint
+
+
 @pytest.mark.parametrize("test", ["price > 1.5", "price > 1.505", "fee > input.price", "price > input.n", "fee > 0.5"])
 def test_a_filter_that_compares_other_scales_is_doubted(tmp_path, test):
     write(tmp_path / "1.ffs", NEW, ROW)

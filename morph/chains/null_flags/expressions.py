@@ -32,7 +32,7 @@ from ecode.typed import (
     place_text,
     root,
 )
-from ecode.typed.walking import with_children
+from ecode.typed.walking import is_null_number, with_children
 from ecode.types import INT32, STRING, Basic, Pointer, Ref
 from morph.chains.null_flags.nodes import after, any_of, assign, blank, branch, negate, number, read, to_bit
 from morph.chains.null_flags.places import NullPlaces
@@ -73,6 +73,14 @@ class FlagWriter:
                 return Flagged(steps, flag, replace(node, value=value))
             case Compare(left=Constant(value=None)) | Compare(right=Constant(value=None)):
                 return self._combine(node, [self.split_condition(node.left), self.split_condition(node.right)])
+            case Compare(op="==" | "!=") if self._is_null(node.left) or self._is_null(node.right):
+                steps, flag, value = self.split(node.right if self._is_null(node.left) else node.left)
+                effects = [or_else(Flagged((), flag, value))] * self._places.has_effect(value)
+                is_null = self._keep(Flagged((), None, to_bit(flag or number(node.at, 0))))
+                test = is_null.node if node.op == "==" else negate(is_null.node)
+                return Flagged((), None, after((*steps, *is_null.steps, *effects), test))
+            case Constant() if self._is_null(node):
+                return Flagged((), number(node.at, 1), node)
             case Logical():
                 return self._join(node)
             case Choice():
@@ -92,6 +100,9 @@ class FlagWriter:
                 assert isinstance(place, FieldOf | Element)
                 return Flagged(steps, None, replace(node, place=place))
         return self._combine(node, [self.split(operand) for operand in _list_operands(node)])
+
+    def _is_null(self, node: Expression) -> bool:
+        return is_null_number(node, self._places.program.source)
 
     def split_condition(self, node: Expression) -> Flagged[Expression]:
         """As a condition, a string asks whether it is there."""

@@ -33,6 +33,7 @@ from ecode.typed import (
     rewritten,
     walk,
 )
+from ecode.typed.walking import is_null_number
 from ecode.types import STRING, Pointer, Record
 from morph.analysis.place_slots import is_of_record, place_to_slot
 from morph.analysis.slots import Slot, record_to_slots
@@ -81,7 +82,7 @@ def _meets_null(tree: TypedProgram, places: NullPlaces) -> bool:
     for node in walk(tree.body):
         if isinstance(node, Read | AddressOf) and places.find_flag(node.place) is not None:
             return True
-        if isinstance(node, Read) and places.list_hollow(node.place):
+        if is_null_number(node, tree.source) or (isinstance(node, Read) and places.list_hollow(node.place)):
             return True
         if isinstance(node, CopyRecord | AddressOf) or (isinstance(node, Present) and isinstance(node.place, Element)):
             return True

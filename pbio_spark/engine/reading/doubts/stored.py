@@ -38,16 +38,17 @@ def find_stored_doubts(query: ReadQuery, taken: Transform) -> Iterator[StepDoubt
         found = check_values("its program", program) if stored else ()
         suspects = [one for one in found if not one.concerns or doubted.intersection(c.field for c in one.concerns)]
         ecode, upgrade = correct_program(program, suspects), dict(step.upgrade)
-        if taken.is_derived and upgrade:
+        if upgrade and (taken.is_derived or suspects):  # an entry that replaces the step corrects both directions
             inverse = graph.program(step.invert())
-            given = [path for name in upgrade if not _undoes_cast(graph, step, path := tuple(name.split(".")))]
+            paths = (tuple(name.split(".")) for name in upgrade)
+            given = [path for path in paths if not _undoes_cast(graph, step, path, doubted)]
             for suspect in check_values("its upgrade", inverse):
                 if concerns := [
                     one._replace(is_upgrade=True) for one in suspect.concerns if overlaps(one.field, given)
                 ]:
                     meant = correct_expression(inverse, suspect, concerns[0].field, "old")
                     upgrade |= {".".join(concerns[0].field): meant} if meant else {}
-                    suspects.append(suspect._replace(concerns=tuple(concerns)))
+                    suspects += [suspect._replace(concerns=tuple(concerns))] * taken.is_derived
         entry = {"ecode": ecode, "upgrade": upgrade} if upgrade else {"ecode": ecode}
         for suspect in suspects:
             context = f"in the stored step from {query.label(step.source)} to {query.label(step.target)}, "
@@ -55,11 +56,11 @@ def find_stored_doubts(query: ReadQuery, taken: Transform) -> Iterator[StepDoubt
             yield StepDoubt(step, suspect.concerns, doubt)
 
 
-def _undoes_cast(graph: TransformGraph, step: Transform, path: Path) -> bool:
+def _undoes_cast(graph: TransformGraph, step: Transform, path: Path, doubted: set[Path]) -> bool:
     """Whether the upgrade of a field reads what the step has cast. `evolve` stores the inverse of such an order."""
     expressions = recover_expressions(find_stored_program(graph, step))
     sources = effect_at(graph.effects((step.invert(),)), path).sources
-    return any(_CAST.search(expressions.get(source, "")) for source in sources)
+    return any(_CAST.search(expressions.get(source, "")) for source in sources - doubted)
 
 
 def _spell_hint(query: ReadQuery, step: Transform, suspect: Suspect, entry: Mapping[str, object]) -> str:

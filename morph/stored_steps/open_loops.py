@@ -1,0 +1,144 @@
+"""Finds the *open* loops: those that fill a fixed array by their counter, as far as the input says.
+
+for (i = 0; i < new.n; i++) old.a[i] = ...;
+for (i = 0; i < 4; i++) if (i < new.n) old.a[i] = ...;
+while (i < 4) { if (new.v[i] < 0) break; old.a[i] = ...; i++; }
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from ecode.passes.count_loops import writes
+from ecode.typed import (
+    Assign,
+    Break,
+    Compare,
+    Constant,
+    Convert,
+    Declare,
+    Element,
+    Expression,
+    FieldOf,
+    Goto,
+    If,
+    Local,
+    Loop,
+    Parameter,
+    Read,
+    Return,
+    Statement,
+    Typed,
+    Variable,
+    root,
+    walk,
+)
+from ecode.types import Array
+from morph.places import member
+
+
+class OpenLoop(NamedTuple):
+    """An open loop around one write.
+
+    Attributes:
+        at: its offset.
+        branch: the offset of an `if` that decides on the write by something else than the counter. Its element is zero
+            in the other case.
+        guard: the condition that the arrays around the written one have the chosen elements; empty if there are none.
+    """
+
+    at: int
+    counter: str
+    branch: int | None
+    guard: str
+
+
+def find_open_loop(body: Statement, entered: Sequence[Loop | If], element: Element) -> OpenLoop | None:
+    """Find the open loop that writes an element, if it passes only that array, and does so only once.
+
+    Args:
+        entered: the statements around the write, from the outermost.
+    """
+    counter = to_variable(element.index)
+    loops = [outer for outer in entered if isinstance(outer, Loop)]
+    counting = [loop for loop in loops if counter and writes([loop], counter)]
+    if counter is None or not counting or any(isinstance(node, Goto) for node in walk(body)):
+        return None
+    loop = counting[-1]
+    choosing = {part.variable for part in walk(element.array) if isinstance(part, Local)}
+    is_repeated = any(outer.at < loop.at and not _counts_any(outer, choosing) for outer in loops)
+    if is_repeated or any(writes([loop], variable) for variable in choosing):
+        return None
+    branch, is_open = None, _ends_by_input(body, loop)
+    for choice in (inner for inner in entered if isinstance(inner, If) and inner.at > loop.at):
+        if _bounds_counter(body, choice.condition, counter):
+            branch, is_open = None, True
+        else:
+            branch = branch or choice.at
+    bounds = [_spell_bounds(part) for part in reversed(list(walk(element.array))) if isinstance(part, Element)]
+    return OpenLoop(loop.at, counter.name, branch, " && ".join(bounds)) if is_open and all(bounds) else None
+
+
+def _spell_bounds(element: Element) -> str:
+    """Spell the condition that an array has an element; empty unless only fields and plain indexes lead to it."""
+    array, index = element.array, _spell(element.index)
+    if not (isinstance(array, FieldOf) and isinstance(array.type, Array) and index and _spell(array)):
+        return ""
+    extent = array.type.dims[0]
+    return f"{index} >= 0 && {index} < {member(_spell(array.record), extent) if isinstance(extent, str) else extent}"
+
+
+def _spell(node: Typed) -> str:
+    match node:
+        case Parameter():
+            return node.param.name
+        case FieldOf() if record := _spell(node.record):
+            return member(record, node.name)
+        case Element() if (array := _spell(node.array)) and (index := _spell(node.index)):
+            return f"{array}[{index}]"
+        case Constant(value=int(number)):
+            return str(number)
+        case Convert() | Read() if variable := to_variable(node):
+            return variable.name
+    return ""
+
+
+def _counts_any(loop: Loop, variables: set[Variable]) -> bool:
+    return any(loop.step and writes([loop.step], variable) for variable in variables)
+
+
+def _ends_by_input(body: Statement, loop: Loop) -> bool:
+    choices = (node for node in walk(loop.body) if isinstance(node, If))
+    exits = [one.condition for one in choices if any(isinstance(node, Break | Return) for node in walk(one))]
+    return any(_reads_input(body, condition) for condition in (loop.condition, *exits) if condition)
+
+
+def _bounds_counter(body: Statement, condition: Expression, counter: Variable) -> bool:
+    tests = (node for node in walk(condition) if isinstance(node, Compare) and node.op not in ("==", "!="))
+    return any(counter in map(to_variable, (test.left, test.right)) and _reads_input(body, test) for test in tests)
+
+
+def _reads_input(body: Statement, value: Typed, followed: frozenset[Variable] = frozenset()) -> bool:
+    """Whether a value reads a record, or a variable that is assigned such a value."""
+    places = [root(node.place) for node in walk(value) if isinstance(node, Read)]
+    if not all(isinstance(place, Local) for place in places):
+        return True
+    variables = {place.variable for place in places if isinstance(place, Local)} - followed
+    assignments = (node for node in walk(body) if isinstance(node, Assign | Declare))
+    given = (node for node in assignments if any(writes([node], variable) for variable in variables))
+    return any(_reads_input(body, node, followed | variables) for node in given)
+
+
+def to_variable(value: Expression) -> Variable | None:
+    """Return the variable that an expression only reads."""
+    match unconverted(value):
+        case Read(place=Local(variable=variable)):
+            return variable
+    return None
+
+
+def unconverted(value: Expression) -> Expression:
+    while isinstance(value, Convert) and not value.is_cast:
+        value = value.value
+    return value

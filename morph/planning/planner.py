@@ -41,12 +41,14 @@ class Decision(NamedTuple):
         plan: the source of each column. A rejected format has the plan for the nearest type.
         problems: the flawed steps and the conflicts that may bear on the plan.
         answer: MaxMatch's choice among the reader's types; None for a table, which rejects nothing.
+        flaws: the steps that routes have met, and that must not run.
     """
 
     plan: FormatPlan
     binding: BoundColumns
     problems: tuple[Problem, ...]
     answer: Resolution | Rejection | None = None
+    flaws: tuple[FlawedStepError, ...] = ()
 
 
 class FormatPlanner:
@@ -75,7 +77,7 @@ class FormatPlanner:
         flaws = {step: FlawedStepError(step, problem, is_refused=False) for step, problem in unrunnable.items()}
         while case not in self._decisions:
             try:
-                self._decisions[case] = self._plan_around(key, flaws)
+                self._decisions[case] = self._plan_around(key, flaws)._replace(flaws=tuple(flaws.values()))
             except FlawedStepError as flaw:  # a flaw shows only when a route takes the step
                 flaws[flaw.transform] = flaw
         return self._decisions[case]

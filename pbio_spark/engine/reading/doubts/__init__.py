@@ -8,6 +8,7 @@ These find errors:
 
 meanings       a column that has had two meanings, of which the reader has named neither
 gaps           a format that fits two versions, lies on a circle of steps, or lacks an ancestor
+flaws          a column that needs a stored step which cannot run
 steps          two programs for one step, and an entry of `transforms` that loses to a stored step
 links          an entry without `from` and `to` that copies a column past a change of its meaning
 unlinked       a column that passes by name between two histories, past such a change

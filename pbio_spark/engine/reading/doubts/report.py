@@ -17,6 +17,7 @@ from pbio_spark.base.refusal import refusal
 from pbio_spark.engine.reading.char_check import may_reach
 from pbio_spark.engine.reading.doubts.assumed import find_assumed
 from pbio_spark.engine.reading.doubts.expressions import find_expression_doubts
+from pbio_spark.engine.reading.doubts.flaws import find_flawed_steps
 from pbio_spark.engine.reading.doubts.gaps import find_gaps
 from pbio_spark.engine.reading.doubts.links import find_skipped_steps
 from pbio_spark.engine.reading.doubts.lost_values import check_lost_values
@@ -30,7 +31,15 @@ from pbio_spark.engine.reading.planning.implied_units import find_implied_conver
 from pbio_spark.formats import Format
 from pbio_spark.versioning.names.stability import NO_FILES, FileHistories
 
-_FINDERS = find_rival_programs, find_gaps, find_unlinked_columns, find_two_meanings, find_other_tags, find_skipped_steps
+_FINDERS = (
+    find_rival_programs,
+    find_flawed_steps,
+    find_gaps,
+    find_unlinked_columns,
+    find_two_meanings,
+    find_other_tags,
+    find_skipped_steps,
+)
 """Each yields the errors of a query. The earlier ones explain those of the later ones."""
 
 _of_source, _of_columns = logging.getLogger("pbio_spark.source"), logging.getLogger("pbio_spark.columns")

@@ -56,7 +56,7 @@ def find_unlinked_columns(query: ReadQuery) -> Iterator[PbioError]:
 def _list_unreached(query: ReadQuery, key: Key) -> list[Pin]:
     """The needed columns that a format fills, although no route leads to their versions."""
     reader, history, binder = query.request.reader, query.planner.history, query.planner.binder
-    plan, _, _, answer = query.planner.plan(key)
+    plan, _, _, answer, _ = query.planner.plan(key)
     pins: Sequence[Pin] = reader.pins
     if isinstance(answer, Resolution) and (version := find_exact(history, reader, answer.wanted)):
         pins = [Pin(path, version.key, path) for path in record_to_leaves(version.shape)]

@@ -107,7 +107,7 @@ class Router:
         planner = self.planner_for([format_])
         if planner is None:
             return self._add_reader_programs(format_, RecordRoute())
-        plan, _, problems, match = planner.plan(format_.id.hex(), unusable)
+        plan, _, problems, match, _ = planner.plan(format_.id.hex(), unusable)
         if isinstance(match, Rejection):
             return match
         has_stored_schema = bool(self.request.reader.pins)

@@ -64,7 +64,7 @@ def compatibilities(old: Key, news: Iterable[Key], history: History) -> Iterator
 
 def _compatibility(old: Key, decision: Decision, history: History) -> Compatibility:
     graph = history.graph
-    plan, _, problems, answer = decision
+    plan, _, problems, answer, _ = decision
     assert answer is not None
     wanted, last = graph.known(old), plan.route[-1].target if plan.route else answer.incoming
     renames = NO_RENAMES if plan.route else known_renames(graph, old, last)

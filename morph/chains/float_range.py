@@ -167,7 +167,7 @@ class _Watcher:
         match node:
             case _ if getattr(node, "is_cast", False):
                 pass
-            case Read() | Assign() if (holder := _find_holder(node.place)) in self._flags:
+            case Read() | Assign() if (holder := _find_holder(node.place)) and holder in self._flags:
                 self.overflows.append(read(self._flags[holder]))
             case Choice():
                 return replace(node, then=self.watch(node.then), otherwise=self.watch(node.otherwise))
@@ -192,7 +192,7 @@ class _Watcher:
             return assigned
 
         assigned, result = self._keep(with_children(node, keep))
-        tests = [
+        tests: list[Expression] = [
             *map(_is_finite, operands),
             Not(at, INT32, _is_finite(result)),
             Compare(at, INT32, "==", result, result),

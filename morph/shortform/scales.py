@@ -115,9 +115,9 @@ def list_roundings(node: syntax.Node) -> Iterator[Fraction]:
             divisors = [divisor]
         case syntax.Operations():
             divisors = [step.operand for step in node.rest if step.op == "/"]
-    for divisor in divisors:
-        if isinstance(divisor, syntax.NumberLiteral) and isinstance(divisor.value, int):
-            yield from (Fraction(divisor.value, 2), Fraction(divisor.value - 1))
+    for number in divisors:
+        if isinstance(number, syntax.NumberLiteral) and isinstance(number.value, int):
+            yield from (Fraction(number.value, 2), Fraction(number.value - 1))
 
 
 class ScaleFollower(ABC):

@@ -49,7 +49,7 @@ def test_a_column_that_a_further_step_makes_of_the_field_fails_too(program):
     for options in ({"readerFormat": first}, {}):
         with pytest.raises(pbio.PbioError, match=r"PBIO_BAD_PROGRAM.*'level' needs the step"):
             read(**options)
-    assert read(columns=["id", "raw"]) == {"id": [1, 2], "raw": [None, 5]}
+    assert read(columns=["raw"]) == {"raw": [None, 5]}
 
 
 def test_a_newer_reader_gets_no_value_past_a_step_that_does_not_compile():

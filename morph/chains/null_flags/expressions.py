@@ -74,11 +74,7 @@ class FlagWriter:
             case Compare(left=Constant(value=None)) | Compare(right=Constant(value=None)):
                 return self._combine(node, [self.split_condition(node.left), self.split_condition(node.right)])
             case Compare(op="==" | "!=") if self._is_null(node.left) or self._is_null(node.right):
-                steps, flag, value = self.split(node.right if self._is_null(node.left) else node.left)
-                effects = [or_else(Flagged((), flag, value))] * self._places.has_effect(value)
-                is_null = self._keep(Flagged((), None, to_bit(flag or number(node.at, 0))))
-                test = is_null.node if node.op == "==" else negate(is_null.node)
-                return Flagged((), None, after((*steps, *is_null.steps, *effects), test))
+                return self._test_null(node)
             case Constant() if self._is_null(node):
                 return Flagged((), number(node.at, 1), node)
             case Logical():
@@ -103,6 +99,14 @@ class FlagWriter:
 
     def _is_null(self, node: Expression) -> bool:
         return is_null_number(node, self._places.program.source)
+
+    def _test_null(self, node: Compare) -> Flagged[Expression]:
+        """`x == NULL` is the flag of `x`, which is still evaluated for its effects."""
+        steps, flag, value = self.split(node.right if self._is_null(node.left) else node.left)
+        effects = [or_else(Flagged((), flag, value))] * self._places.has_effect(value)
+        is_null = self._keep(Flagged((), None, to_bit(flag or number(node.at, 0))))
+        test = is_null.node if node.op == "==" else negate(is_null.node)
+        return Flagged((), None, after((*steps, *is_null.steps, *effects), test))
 
     def split_condition(self, node: Expression) -> Flagged[Expression]:
         """As a condition, a string asks whether it is there."""

@@ -234,14 +234,13 @@ def test_a_limit_does_not_hide_the_versions_of_later_batches(sensors):
 
 
 @pytest.mark.parametrize("folder", [".", "day=1"])
-def test_a_stream_warns_once_of_a_transform_that_it_cannot_use(tmp_path, caplog, folder):
+def test_a_stream_fails_for_a_column_of_a_transform_that_it_cannot_use(tmp_path, folder):
     counting = pbio.evolve(V1, V2, "{ static int n; old.id = new.id; old.rh = n++; old.temp = new.temp + 0; }")
     (tmp_path / folder).mkdir(exist_ok=True)
     query = Query(tmp_path, schema=columns(("id", pa.int64()), ("rh", pa.float64())))
-    for n in range(3):
-        write(tmp_path / folder / f"{n}.ffs", counting, NEW_ROW | {"id": n})
-        assert query.batch() == [{"id": n, "rh": None}]
-    assert caplog.text.count("it keeps state") == 1
+    write(tmp_path / folder / "1.ffs", counting, NEW_ROW)
+    with pytest.raises(pbio.PbioError, match=r"PBIO_BAD_PROGRAM.*'rh'.*it keeps state"):
+        query.batch()
 
 
 def test_versions_of_different_names_are_one_table_if_a_transform_links_them(tmp_path):

@@ -324,6 +324,8 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
             return Amount(join(op, left.term, right.term, None), is_open=True)
         if op in COMPARISONS and not self._has_times:
             left, right = map(self._measure_parameter, (left, right))
+            if is_beside_cast:
+                self._stored_numbers.update(factor for one in (left, right) if one.constant for factor in one.factors)
         self._operator = op
         amount = super()._apply(op, left, right)
         self._operator = "="

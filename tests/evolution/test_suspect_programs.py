@@ -250,7 +250,9 @@ def test_a_subscriber_and_derived_channels_are_doubted(tmp_path):
         space.derive_channel("plain", after, transform="{ output.x = input.price; return 1; }", type=old)
 
 
-@pytest.mark.parametrize("text", ["price + (long) 100", "rate * 100", "ok ? price : (long) 500"])
+@pytest.mark.parametrize(
+    "text", ["price + (long) 100", "rate * 100", "ok ? price : (long) 500", "(long) price > 250 ? 250 : (long) price"]
+)
 def test_a_stored_expression_that_gives_the_right_number_is_silent(tmp_path, text):
     write(tmp_path / "1.ffs", pbio.evolve(older(MONEY), NEW, changes={"x": text}, strict=False), ROW)
     assert read_x(tmp_path, MONEY)[0] in (Decimal("2.5"), Decimal("19.99"), Decimal("1.5"))

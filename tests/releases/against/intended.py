@@ -58,6 +58,14 @@ def refuses_float_that_no_decimal_holds(job, trial):
     return all(old == "None" and new == BAD for _, old, new in _list_changes(trial.default.values, trial.now.values))
 
 
+def refuses_float_that_overflows(job, trial):
+    """A result that is too large for a `float64` was infinite. The stored infinities still pass."""
+    if not isinstance(job, TypedChange) or trial.now.code or trial.default.code:
+        return False
+    changes = list(_list_changes(trial.default.values, trial.now.values))
+    return "inf" in trial.now.values.values() and [(old, new) for _, old, new in changes] == [("inf", BAD)]
+
+
 def invents_no_elements(job, trial):
     """An array to which a step gives only a length was that many zeros, or what later steps made of them.
 
@@ -123,6 +131,7 @@ INTENDED = (
     refuses_restart_by_unfixed_number,
     warns_of_columns_after_inference,
     refuses_float_that_no_decimal_holds,
+    refuses_float_that_overflows,
     invents_no_elements,
     keeps_digits_of_renamed_decimal,
     doubts_unit_of_stored_step,

@@ -46,6 +46,7 @@ from ecode.typed import (
     children,
     place_text,
     rewritten,
+    root,
     static_path,
     walk,
 )
@@ -103,12 +104,16 @@ class _Checker:
             return written
         at, before = self.traps.at, list[Expression]()
         kept = self.traps.keep(value, before)
+        name, reason = path or (place_text(node.place),), f"({node.type}) {MISFIT}"
+        before += (self.traps.require(negate(is_lost), self.traps.add(name, reason)) for is_lost in watcher.losses)
         has_overflowed = reduce(partial(Arithmetic, at, INT32, "|"), watcher.overflows or [number(at, 0)])
         is_wrong = Logical(at, INT32, "&&", negate(_is_finite(replace(kept, at=at))), has_overflowed)
         if holder is not None and holder in self._waiting:
             flag = self.flags.get(holder) or self.flags.setdefault(holder, self.traps.declare(INT32))
+            if isinstance(holder, Variable) and not isinstance(node.place, Local):  # other parts keep their values
+                is_wrong = Logical(at, INT32, "||", is_wrong, read(flag))
             return replace(node, value=after([*before, assign(flag, is_wrong)], kept))
-        trap = self.traps.add(path or (place_text(node.place),), f"({node.type}) {MISFIT}")
+        trap = self.traps.add(name, reason)
         return replace(node, value=after([*before, self.traps.require(negate(is_wrong), trap)], kept))
 
     def check_fields(self) -> Iterator[Evaluate]:
@@ -120,8 +125,8 @@ class _Checker:
 
 
 def _find_holder(place: Place) -> _Holder | None:
-    if isinstance(place, Local):
-        return None if place.variable.is_static else place.variable
+    if isinstance(base := root(place), Local):
+        return None if base.variable.is_static else base.variable
     return field_path(place) if is_of_output(place) and static_path(place) is not None else None
 
 
@@ -153,12 +158,14 @@ class _Watcher:
 
     Attributes:
         overflows: for each of them, and for each flagged holder that is read, whether it has.
+        losses: for each divisor that may overflow, whether it has made a large dividend zero, as in `x / sqrt(x * x)`.
     """
 
     def __init__(self, traps: Traps, flags: Mapping[_Holder, Local]) -> None:
         self._traps = traps
         self._flags = flags
         self.overflows: list[Expression] = []
+        self.losses: list[Expression] = []
 
     def watch[N: Typed](self, node: N) -> N:
         return cast(N, self._watch(node)) if _is_float(node) else node
@@ -167,7 +174,7 @@ class _Watcher:
         match node:
             case _ if getattr(node, "is_cast", False):
                 pass
-            case Read() | Assign() if (holder := _find_holder(node.place)) and holder in self._flags:
+            case Read() | Assign() | CompoundAssign() if (holder := _find_holder(node.place)) and holder in self._flags:
                 self.overflows.append(read(self._flags[holder]))
             case Choice():
                 return replace(node, then=self.watch(node.then), otherwise=self.watch(node.otherwise))
@@ -182,11 +189,12 @@ class _Watcher:
         return node
 
     def _note(self, node: Arithmetic | Convert | Call) -> Expression:
-        at, operands = self._traps.at, list[Expression]()
+        at, operands, starts = self._traps.at, list[Expression](), list[int]()
 
         def keep(operand: Typed) -> Typed:
             if not _is_float(operand):
                 return operand
+            starts.append(len(self.overflows))
             assigned, kept = self._keep(self.watch(cast(Expression, operand)))
             operands.append(kept)
             return assigned
@@ -199,10 +207,20 @@ class _Watcher:
         ]
         if isinstance(node, Arithmetic) and node.op == "/":
             tests.append(_is_not_zero(operands[1]))
+            if in_divisor := self.overflows[starts[1] :]:
+                self._note_loss(operands[0], operands[1], in_divisor)
         elif isinstance(node, Call) and node.function.name in ("pow", "tgamma"):
             tests.append(_is_not_zero(operands[0]))
         self.overflows.append(reduce(partial(Arithmetic, at, INT32, "&"), tests))
         return assigned
+
+    def _note_loss(self, dividend: Expression, divisor: Expression, overflows: list[Expression]) -> None:
+        assert isinstance(dividend.type, Basic)
+        at, type_ = self._traps.at, dividend.type
+        square = Arithmetic(at, type_, "*", dividend, dividend)
+        is_large = Compare(at, INT32, ">=", square, Constant(at, type_, LARGEST[FLOAT32]))
+        is_cause = Arithmetic(at, INT32, "&", is_large, reduce(partial(Arithmetic, at, INT32, "|"), overflows))
+        self.losses.append(Logical(at, INT32, "&&", negate(_is_finite(divisor)), is_cause))
 
     def _keep(self, value: Expression) -> tuple[Expression, Expression]:
         """Return what computes a value in its own place, and what reads it later."""

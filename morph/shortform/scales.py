@@ -92,7 +92,7 @@ def find_scale_doubts(text: str, source: Record, prefix: str, target: Field) -> 
     constant = follower.unscaled
     if not (has_mismatch or constant) or isinstance(reader.tree, syntax.Cast):
         return []
-    follower.has_corrected, follower.unscaled = True, ""
+    follower.has_corrected, follower.unscaled, follower.spares_roundings = True, "", not has_mismatch
     corrected = follower.correct(target)  # now that all constants count as what they say
     question = f"did you mean {corrected!r}?"
     doubts = []
@@ -316,6 +316,8 @@ class _ExpressionFollower(ScaleFollower):
         super().__init__(has_times=has_times)
         self._reader = reader
         self._units: set[str] = set()
+        self.spares_roundings = False
+        """Whether a correction leaves the 50 of `(fee + 50) / 100` as it is."""
         self._roundings = set[Fraction]()
         """The constants that may round the quotient that is being followed."""
 
@@ -326,9 +328,8 @@ class _ExpressionFollower(ScaleFollower):
 
     @override
     def _to_stored(self, amount: Amount, model: Amount) -> Fraction | None:
-        """The 50 of `(fee + 50) / 100` is a stored number, so no correction may scale it."""
         is_rounding = len(amount.factors) == 1 and amount.factors[0] in self._roundings
-        return None if is_rounding else super()._to_stored(amount, model)
+        return None if is_rounding and self.spares_roundings else super()._to_stored(amount, model)
 
     def correct(self, target: Field) -> str:
         result, wanted = self.follow(self._reader.tree), self.measure(Term("", field=target))

@@ -12,10 +12,13 @@ from typing import NamedTuple
 
 from ecode.passes.count_loops import writes
 from ecode.typed import (
+    Arithmetic,
     Assign,
     Break,
     Compare,
+    CompoundAssign,
     Constant,
+    Continue,
     Convert,
     Declare,
     Element,
@@ -43,8 +46,8 @@ class OpenLoop(NamedTuple):
 
     Attributes:
         at: its offset.
-        branch: the offset of an `if` that decides on the write by something else than the counter. Its element is zero
-            in the other case.
+        branch: the offset of a statement that may skip the write, and not for a bound of the counter. The element is
+            then zero.
         guard: the condition that the arrays around the written one have the chosen elements; empty if there are none.
     """
 
@@ -66,15 +69,18 @@ def find_open_loop(body: Statement, entered: Sequence[Loop | If], element: Eleme
     if counter is None or not counting or any(isinstance(node, Goto) for node in walk(body)):
         return None
     loop = counting[-1]
+    if not all(_is_step(node) for node in walk(loop) if _assigns(node, counter)):
+        return None
     choosing = {part.variable for part in walk(element.array) if isinstance(part, Local)}
     is_repeated = any(outer.at < loop.at and not _counts_any(outer, choosing) for outer in loops)
     if is_repeated or any(writes([loop], variable) for variable in choosing):
         return None
-    branch, is_open = None, _ends_by_input(body, loop)
+    may_skip = any(isinstance(node, Continue) for node in walk(loop.body)) and not writes([loop.body], counter)
+    branch, is_open = loop.body.at if may_skip else None, _ends_by_input(body, loop)
     for choice in (inner for inner in entered if isinstance(inner, If) and inner.at > loop.at):
-        if _bounds_counter(body, choice.condition, counter):
+        if _bounds_counter(body, loop, choice.condition, counter):
             branch, is_open = None, True
-        else:
+        elif not writes([choice], counter):  # which would leave no gap
             branch = branch or choice.at
     bounds = [_spell_bounds(part) for part in reversed(list(walk(element.array))) if isinstance(part, Element)]
     return OpenLoop(loop.at, counter.name, branch, " && ".join(bounds)) if is_open and all(bounds) else None
@@ -114,9 +120,31 @@ def _ends_by_input(body: Statement, loop: Loop) -> bool:
     return any(_reads_input(body, condition) for condition in (loop.condition, *exits) if condition)
 
 
-def _bounds_counter(body: Statement, condition: Expression, counter: Variable) -> bool:
+def _bounds_counter(body: Statement, loop: Loop, condition: Expression, counter: Variable) -> bool:
+    """Whether a condition compares the counter with a number of the input that is the same in each round."""
     tests = (node for node in walk(condition) if isinstance(node, Compare) and node.op not in ("==", "!="))
-    return any(counter in map(to_variable, (test.left, test.right)) and _reads_input(body, test) for test in tests)
+    pairs = (pair for test in tests for pair in ((test.left, test.right), (test.right, test.left)))
+    for bound in (other for one, other in pairs if to_variable(one) is counter):
+        changes = any(isinstance(node, Local) and writes([loop], node.variable) for node in walk(bound))
+        if not changes and _reads_input(body, bound):
+            return True
+    return False
+
+
+def _assigns(node: Typed, variable: Variable) -> bool:
+    return (
+        isinstance(node, Assign | CompoundAssign) and isinstance(node.place, Local) and node.place.variable is variable
+    )
+
+
+def _is_step(node: Typed) -> bool:
+    """Whether an assignment adds or subtracts a constant, as `i++` and `i = i + 2` do."""
+    match node:
+        case CompoundAssign(op="+" | "-", value=Constant()):
+            return True
+        case Assign(place=Local(variable=counter), value=Arithmetic(op="+" | "-", left=left, right=Constant())):
+            return to_variable(left) is counter
+    return False
 
 
 def _reads_input(body: Statement, value: Typed, followed: frozenset[Variable] = frozenset()) -> bool:

@@ -405,6 +405,8 @@ OVERFLOWS = {
     ),
     "limited on the other side": ("old.x = new.x * 100; if (old.x < 0) old.x = 0; return;", "float64", -2.0, 0.0),
     "after a cast": ("old.x = (double) (new.x * 10) * 10;", "float64", 2.0, 200.0),
+    "divisor": ("double n = new.x * new.x; old.x = new.x / sqrt(n);", "float64", 2.0, 1.0),
+    "array": ("double t[2]; t[0] = new.x * 100; t[1] = 1; old.x = t[0] * t[1];", "float64", 2.0, 200.0),
     "branch": ("old.x = new.x > 0 ? new.x * 100 : 0;", "float64", 2.0, 200.0),
 }
 

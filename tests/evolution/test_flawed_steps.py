@@ -11,7 +11,7 @@ from tests.hints.following import put, read
 OLD = pbio.Format.of({"p": {"id": "int32", "x": "int32"}})
 PROGRAMS = {
     "state": "{ static int sum; sum += new.$; old.id = new.id; old.x = sum; }",
-    "unknown function": "{ old.id = new.id; old.x = calibrate(new.$); }",
+    "unknown function": "{ /* id */ old.id = new.id; old.x = calibrate(new.$, new.id); }",
 }
 
 

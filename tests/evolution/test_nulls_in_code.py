@@ -45,6 +45,7 @@ def ids(folder, **options):
         ('input.s != "ab"', [3]),
         ("!input.s", [2]),
         ("input.n == NULL", [2]),
+        ("input.s[0] != NULL", [1]),
         ("NULL != input.n + 1", [1, 3]),
         ("strlen(input.s) < 2", [3]),
         ('!strstr(input.s, "a")', [3]),

@@ -124,6 +124,10 @@ def test_a_list_may_have_null(elements, expected):
         ("int i; for (i = 0; i < 3; i++) if (i < new.id) old.cells[i] = 7; else old.cells[i] = 9;", [7, 9, 9]),
         ("int i; for (i = 0; i < 3; i++) if (i == new.id) old.cells[i] = 7;", [0, 7, 0]),
         ("int i; for (i = 0; i <= new.id; i++) if (i == 5) old.id = 1; else if (i) old.cells[i] = 7;", [0, 7, None]),
+        ("int i, k; for (i = 0; i < new.id; i++) { k = new.cells[i]; old.cells[k] = 1; }", [0, 1, 0]),
+        ("int i; for (i = 0; i < 3; i++) if (new.cells[i % 2] > i) old.cells[i] = 1;", [1, 1, 0]),
+        ("int i; for (i = 0; i <= new.id; i++) { if (i == 0) continue; old.cells[i] = 7; }", [0, 7, None]),
+        ("int i, k; for (i = 0; i <= new.id; i++) if (i == 0) { old.cells[k] = 7; k++; }", [7, None, None]),
         ("old.cells[2] = new.cells[0];", [None, None, 1]),
         ("old.cells[new.cells[0]] += 1;", [0, 1, 0]),
     ],
@@ -192,6 +196,19 @@ def test_subscribers_and_tables_of_a_channel_get_nulls():
     expected = [[4, 5, None], [6, 7, None]]
     with new.subscribe(start="earliest") as subscription:
         assert [event.values["cells"] for event in subscription.events()] == expected
+    assert pbio.read_arrow("space", channel="c")["cells"].to_pylist() == expected
+
+
+def test_a_sender_that_is_ahead_of_its_channel_may_pad():
+    channel = pbio.ChannelSpace.create("space").create_channel("c", pack("int16[3]"))
+    shorter = pbio.evolve(pack("int16[3]"), SHORT, changes={})
+    channel.submit({"id": 1, "cells": [1, 2, 3]})
+    channel.submit({"id": 2, "cells": [4, 5]}, format=pbio.evolve(shorter, pack("int32[2]"), changes={}))
+    expected = [[1, 2, 3], [4, 5, None]]
+    with channel.subscribe(start="earliest") as subscription:
+        assert [event.values["cells"] for event in subscription.events()] == expected
+    with channel.subscribe(start="earliest") as subscription:
+        assert [cells for part in subscription.deliveries() for cells in part.batch["cells"].to_pylist()] == expected
     assert pbio.read_arrow("space", channel="c")["cells"].to_pylist() == expected
 
 

@@ -10,10 +10,12 @@ from ecode.typed import (
     AddressOf,
     Assign,
     Call,
+    Character,
     Choice,
     Compare,
     CompoundAssign,
     Constant,
+    Convert,
     CopyRecord,
     Element,
     Expression,
@@ -32,8 +34,8 @@ from ecode.typed import (
     place_text,
     root,
 )
-from ecode.typed.walking import is_null_number, with_children
-from ecode.types import INT32, STRING, Basic, Pointer, Ref
+from ecode.typed.walking import innermost_field, is_null_number, with_children
+from ecode.types import CHAR, INT32, STRING, Basic, Pointer, Ref
 from morph.chains.null_flags.nodes import after, any_of, assign, blank, branch, negate, number, read, to_bit
 from morph.chains.null_flags.places import NullPlaces
 
@@ -102,7 +104,14 @@ class FlagWriter:
 
     def _test_null(self, node: Compare) -> Flagged[Expression]:
         """`x == NULL` is the flag of `x`, which is still evaluated for its effects."""
-        steps, flag, value = self.split(node.right if self._is_null(node.left) else node.left)
+        other = node.right if self._is_null(node.left) else node.left
+        given = other.value if isinstance(other, Convert) else other
+        if isinstance(given, Character) or (isinstance(given, Read) and _is_character(given.place)):
+            operands = (node.left, node.right)
+            return self._combine(
+                node, [self.split(one) if one is other else Flagged((), None, one) for one in operands]
+            )
+        steps, flag, value = self.split(other)
         effects = [or_else(Flagged((), flag, value))] * self._places.has_effect(value)
         is_null = self._keep(Flagged((), None, to_bit(flag or number(node.at, 0))))
         test = is_null.node if node.op == "==" else negate(is_null.node)
@@ -251,7 +260,8 @@ class FlagWriter:
         return self._places.make_null(place) or [self._places.refuse(node, reached)]
 
     def _store(self, node: Assign | CompoundAssign, *, is_wanted: bool) -> Flagged[Expression]:
-        value = self.split(node.value)
+        ends_text = self._is_null(node.value) and _is_character(node.place)
+        value = Flagged((), None, node.value) if ends_text else self.split(node.value)
         is_update = isinstance(node, CompoundAssign) and self._places.find_flag(node.place) is not None
         is_flagged = is_update or value.flag is not None
         located, place = self.settle(node.place, is_repeated=is_flagged)
@@ -277,6 +287,12 @@ class FlagWriter:
         if is_flagged:
             flag = any_of([flag, self._places.find_flag(source)])
         return after((*steps, *located), copy if flag is None else branch(flag, self._make_null(node, place), [copy]))
+
+
+def _is_character(place: Place) -> bool:
+    """Beside a character, `NULL` is the zero that ends a text."""
+    is_byte = isinstance(place.type, Basic) and place.type != STRING and place.type.size == 1
+    return place.type == CHAR or (is_byte and innermost_field(place) is None)
 
 
 def _list_operands(node: Expression) -> list[Expression]:

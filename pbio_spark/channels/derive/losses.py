@@ -13,6 +13,7 @@ from pbio_spark.engine.reading.plan import FilePart, ReadPlan
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.request import ErrorPolicy, ReadRequest
 from pbio_spark.formats import Format
+from pbio_spark.formats.history import oldest_first, with_history
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.versioning.lineage import load_versions
 
@@ -36,7 +37,10 @@ def count_unreadable(stage: Stage, batches: Iterable[Prepared], store: FormatSto
 def _plan(stage: Stage, form: Format, store: FormatStore) -> ReadPlan:
     described = load_versions(stage.lineage, store).describe([form])
     request = ReadRequest.of_type(
-        stage.input, (*described, form), on_reject="drop", errors=ErrorPolicy("DROPMALFORMED")
+        stage.input,
+        (*described, *oldest_first(with_history(form, store.get))),
+        on_reject="drop",
+        errors=ErrorPolicy("DROPMALFORMED"),
     )
     summary = InputSummary([form], described, channel=stage.input)
     return ReadPlanner.among(request, (), store).plan(summary)

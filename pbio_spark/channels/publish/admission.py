@@ -176,7 +176,8 @@ class Admission:
 def plan_as(version: Format, versions: ChannelVersions, forms: Sequence[Format], store: FormatStore) -> ReadPlan:
     """How the subscribers of a version read events of some formats, without those of which no value arrives."""
     described = versions.describe(forms)
-    planner = ReadPlanner.among(ReadRequest.of_type(version, (*described, *forms), on_reject="drop"), (), store)
+    sent = (older for form in forms for older in oldest_first(with_history(form, store.get)))
+    planner = ReadPlanner.among(ReadRequest.of_type(version, (*described, *sent), on_reject="drop"), (), store)
     return planner.plan(InputSummary(forms, described, channel=version))
 
 

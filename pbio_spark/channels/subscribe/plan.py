@@ -30,6 +30,7 @@ from pbio_spark.engine.reading.request import ErrorPolicy, ReadRequest, Selectio
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_history
+from pbio_spark.formats.history import oldest_first, with_history
 from pbio_spark.formats.spellings import has_class_defaults, with_reader_defaults
 from pbio_spark.formats.store import FormatStore, stored_format
 from pbio_spark.versioning.catalogue import append_histories
@@ -78,8 +79,8 @@ class SubscriberPlanner:
         self._name_types(list(map(self._as_version, wanted)))
         self._takes_rest = takes_rest and bool(self.types)
         self._plans: dict[str, tuple[ReadPlan, str | None] | None] = {}
-        self._planners: dict[str, ReadPlanner] = {}
-        """By the name of a type."""
+        self._planners: dict[tuple[str, Record], ReadPlanner] = {}
+        """By the name of a type, and its twin with the nulls that events may bring."""
         own = channel_format(channel, formats)
         if options.on_unfilled in (None, "fail"):
             is_strict = options.on_unfilled == "fail"
@@ -158,23 +159,28 @@ class SubscriberPlanner:
         route = ReadPlanner.among(any_type, [*self._own_formats, *described], self._formats).resolve(form, own)
         if isinstance(route, Rejection):
             if self._takes_rest:
-                return self._new_planner(form.record, None).plan(InputSummary([form])), None
+                return self._new_planner(self._allow_nulls(form.record, ()), None).plan(InputSummary([form])), None
             if self._options.on_reject == "drop":
                 return None
             raise reject_events(route)
         type_ = route.target
         assert type_ is not None
-        if type_ not in self._planners:
-            self._planners[type_] = self._new_planner(self.types[type_], self._reader_type(type_))
-        plan = self._planners[type_].plan(InputSummary([form], described, channel=own))
+        record = self._allow_nulls(
+            self.types[type_], (*oldest_first(with_history(form, self._formats.get)), *described)
+        )
+        if (type_, record) not in self._planners:
+            self._planners[type_, record] = self._new_planner(record, self._reader_type(type_))
+        plan = self._planners[type_, record].plan(InputSummary([form], described, channel=own))
         return plan, type_
+
+    def _allow_nulls(self, record: Record, sent: Sequence[Format]) -> Record:
+        """Give a type the nulls that the channel's versions bring, and those by which a later sender's steps pad."""
+        known = (*load_versions(self.channel.lineage, self._formats).formats, *append_histories(self._own_formats))
+        record = with_null_decimals(record, [form.record for form in known])
+        return with_padded_nulls(record, formats_to_history((*known, *sent))) if list_fixed_arrays(record) else record
 
     def _new_planner(self, record: Record, wanted: Record | ReaderType | None) -> ReadPlanner:
         """The planner for events as one of the subscriber's types, or, for the rest, as their own."""
-        known = (*load_versions(self.channel.lineage, self._formats).formats, *append_histories(self._own_formats))
-        record = with_null_decimals(record, [form.record for form in known])
-        if list_fixed_arrays(record):
-            record = with_padded_nulls(record, formats_to_history(known))
         columns = record_to_arrow(record).append(PLACE if self.channel.is_live else PLACES)
         request = ReadRequest(Selection(columns, metadata_column=PLACE.name), errors=ErrorPolicy(self._options.mode))
         if wanted is not None:

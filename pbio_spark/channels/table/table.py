@@ -87,7 +87,7 @@ class ChannelTable:
             # Only the implied steps tell a channel's first type from a later version with the same fields.
             is_first = any(info.lineage[0] in options.reader_format for info in lineages)
             described = ChannelColumns(lineages, space.formats).described
-            columns = infer_schema(formats, options, lineage=described)
+            columns = infer_schema(formats, options, lineage=(*described, *formats))
             columns = tag_columns(columns, formats, options, described if is_first else (), is_plain=is_plain)
         else:
             columns = _infer_columns(formats, ChannelColumns(lineages, space.formats), options)
@@ -160,7 +160,9 @@ class ChannelTable:
 def _infer_columns(formats: Sequence[Format], channels: ChannelColumns, options: Options) -> pa.Schema:
     """The columns of the types of some channels, or of what a modulator makes, each tagged with its version."""
     is_disputed = len(channels.types) > 1 and channels.list_disputed(channels.bind())
-    columns = infer_schema(formats, options, channels.described if is_disputed else (), lineage=channels.described)
+    columns = infer_schema(
+        formats, options, channels.described if is_disputed else (), lineage=(*channels.described, *formats)
+    )
     if options.transform or options.transforms or options.field_aliases:
         return columns
     if options.modulator:

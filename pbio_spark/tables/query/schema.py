@@ -29,7 +29,7 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.tags import with_tags
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.formats_to_graph import formats_to_history
-from pbio_spark.formats.history import are_one_history, without_history
+from pbio_spark.formats.history import are_one_history, prior_ids, without_history
 from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.tables.options.options import Options, declared_formats
@@ -170,9 +170,8 @@ def infer_schema(
                 by="; or ",
             ),
         )
-    planner = _make_planner(
-        options, options_to_catalogue(options, (*described, *formats), find_channel_type(options, formats))
-    )
+    catalogue = options_to_catalogue(options, (*described, *formats), find_channel_type(options, formats))
+    planner = _make_planner(options, catalogue)
     mentions = f"{' '.join(options.columns)} {options.predicate} {options.field_aliases}"
     is_needed = partial(is_mentioned, mentions) if options.columns else None
     union = planner.find_table_type(
@@ -181,10 +180,18 @@ def infer_schema(
         None if is_exact else options.field_aliases.values(),
     )
     if lineage and list_fixed_arrays(union):
-        union = with_padded_nulls(union, formats_to_history(tuple(lineage)))
+        union = with_padded_nulls(union, formats_to_history(_add_successors(lineage, catalogue)))
     if not options.reader_format and any(form.record != formats[0].record for form in formats):
         union = _without_defaults(union)
     return renamed(record_to_arrow(union, presentation_of(options)), options.field_aliases)
+
+
+def _add_successors(lineage: Sequence[Format], catalogue: Catalogue) -> tuple[Format, ...]:
+    """Add the stored versions that descend from those of a channel. A sender may be ahead of its channel."""
+    found, others = {form.id: form for form in lineage}, catalogue.list_all()
+    while later := [form for form in others if form.id not in found and not found.keys().isdisjoint(prior_ids(form))]:
+        found |= {form.id: form for form in later}
+    return tuple(found.values())
 
 
 def _make_planner(options: Options, catalogue: Catalogue) -> ReadPlanner:

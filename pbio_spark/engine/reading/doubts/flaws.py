@@ -20,6 +20,9 @@ from pbio_spark.formats import Format
 _COPY = re.compile(r"(?<=[{;])\s*\w+\.([\w.]+)\s*=\s*\w+\.\1\s*(?=;)")
 """A statement that copies a field under its own name."""
 
+_SOURCE = re.compile(r"\b(?:new|input)\.[\w.]+")
+_COMMENT = re.compile(r"//[^\n]*|/\*.*?\*/", re.DOTALL)
+
 
 def find_flawed_steps(query: ReadQuery) -> Iterator[PbioError]:
     """Yield PBIO_BAD_PROGRAM for a needed column that such a step computes, which would be null or pass by name."""
@@ -51,7 +54,8 @@ def _list_affected(graph: TransformGraph, flaw: FlawedStepError, rest: Route) ->
     if step.is_derived:  # A field that older records lack is null anyway.
         fields = [path for path in fields if path in record_to_leaves(graph.known(step.source))]
     if flaw.is_refused:
-        text = _COPY.sub("", (step.invert() if step.is_derived else step).ecode)
+        text = (step.invert() if step.is_derived else step).ecode
+        text = _SOURCE.sub("", _COPY.sub("", _COMMENT.sub(" ", text)))
         computed = [path for path in fields if is_mentioned(text, path[-1])]
     else:
         computed = [path for path in fields if isinstance(effect_at(graph.effects((step,)), path), Computed)]

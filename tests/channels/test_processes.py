@@ -51,6 +51,7 @@ def root(tmp_path: Path, request: pytest.FixtureRequest) -> str:
     return str(tmp_path / "space") if request.param == "disk" else request.getfixturevalue("bucket")
 
 
+@pytest.mark.release_cases("hdfs")
 @pytest.mark.parametrize("root", ["disk", "bucket", "hdfs"], indirect=True)
 def test_processes_publish_to_one_space_at_once_while_its_store_fails(tmp_path: Path, root: str) -> None:
     space = space_with_channels(root)

@@ -13,9 +13,8 @@ SAMPLE = ("saveAsTable, overwrite by its first column", "CREATE OR REPLACE with 
 
 
 @pytest.mark.parametrize("deployment", ["hive", "extension", "connect"])
-@pytest.mark.more
+@pytest.mark.release
 @pytest.mark.spark
-@pytest.mark.release_cases("hive", "extension")
 def test_a_sample_of_the_statements(deployment):
     tests = [f"tests/parity/test_operations.py::test_with_the_adapter[{name}]" for name in SAMPLE]
     ran = run_tests(pyspark.__version__, *tests, deployment=deployment, capture_output=True, text=True)

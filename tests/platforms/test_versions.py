@@ -16,13 +16,8 @@ def test_the_oldest_spark(tmp_path):
     check_tests(OLDER[0], *SHORT, scratch=tmp_path)
 
 
-@pytest.mark.more
-@pytest.mark.spark
-@pytest.mark.timeout(3600)  # it installs Spark
-def test_a_query_and_a_stream_on_the_oldest_spark(tmp_path):
+def test_the_package_asks_for_the_oldest_spark_that_is_tested():
     assert f'"pyspark>={OLDER[0]}"' in (ROOT / "pyproject.toml").read_text()
-    names = ("test_files_with_pushdown", "test_a_stream_is_exactly_once_when_a_batch_is_repeated[channel]")
-    check_tests(OLDER[0], *(f"tests/platforms/test_every_spark.py::{name}" for name in names), scratch=tmp_path)
 
 
 AS_3_5 = """

@@ -128,7 +128,7 @@ def test_a_block_that_ctrl_c_ends_keeps_its_rows(tmp_path):
 
 
 @pytest.mark.more
-@pytest.mark.release_cases("lz4-*", "bzip2-*", "append-False", "gzip-False")
+@pytest.mark.release_cases("lz4-*", "bzip2-*", "append-False", "gzip-*", "plain-False", "zstd-False")
 @pytest.mark.parametrize("goes_on", [False, True])
 @pytest.mark.parametrize("kind", KINDS)
 def test_open_writer_stores_each_accepted_row_once(tmp_path, kind, goes_on):
@@ -144,6 +144,7 @@ def test_an_interrupted_table_costs_no_other_row(tmp_path, kind):
 
 
 @pytest.mark.more
+@pytest.mark.release_cases("plain-False", "zstd-False")
 @pytest.mark.parametrize("goes_on", [False, True])
 @pytest.mark.parametrize("kind", ["plain", "indexed", "zstd"])
 def test_a_file_writer_stores_each_accepted_record_once(tmp_path, kind, goes_on):

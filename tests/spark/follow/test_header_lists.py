@@ -31,6 +31,7 @@ def numbers(rows):
     return sorted(row["seq"] for row in rows)
 
 
+@pytest.mark.release_cases("1-*", "2-*")
 @pytest.mark.parametrize("is_restarted", [False, True])
 @pytest.mark.parametrize("seed", range(3))
 def test_logs_that_grow_by_any_bytes_give_the_rows_of_a_batch_once(job, is_restarted, seed):

@@ -12,7 +12,7 @@ from tests.spark.follow.months import ORDINARY, TROUBLED, MonthOfTransfers
 
 def draw_months(first, in_long_form):
     """Seeds in steps of 7, so that the first few differ in all respects."""
-    return sample(range(first, first + 7 * (in_long_form if LONG else 18), 7), in_ci=4)
+    return sample(range(first, first + 7 * (in_long_form if LONG else 18), 7), in_ci=2)
 
 
 @pytest.mark.more

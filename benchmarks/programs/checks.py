@@ -25,6 +25,7 @@ def rows() -> Iterator[Row]:
         table = pa.table({name: np.arange(RECORDS, dtype=np.float64) for name in fields})
         yield from _compare(fields, table)
     yield _compare_loops()
+    yield from _compare_floats()
 
 
 def _compare(fields: dict[str, str], table: pa.Table) -> Iterator[Row]:
@@ -52,6 +53,21 @@ def _compare(fields: dict[str, str], table: pa.Table) -> Iterator[Row]:
         checked = partial(_scan, store(f"{folder}/floats.ffs", typed("float64"), np.float64), readerFormat=new)
         times = side_by_side(checked, partial(checked, defaults={"x": 0}), 9)
         yield Row(f"{1 + len(fields)} numbers, one becomes a decimal", "with `defaults`", *times, RECORDS, goal=0.95)
+
+
+def _compare_floats() -> Iterator[Row]:
+    """The decoder checks a factor, and the kernel a product."""
+    old = pbio.Format.of({"probe": {"x": "float64"}})
+    table = pa.table({"x": np.arange(RECORDS, dtype=np.float64)})
+    for what, value in (("scaled", "new.x * 1.8 + 32"), ("squared", "new.x * new.x")):
+        with tempfile.TemporaryDirectory() as folder:
+            scans = []
+            for number, cast in enumerate(("", "(double)")):
+                new = pbio.evolve(old, old.record, f"{{ old.x = {cast} ({value}); }}")
+                with pbio.open_writer(path := f"{folder}/{number}.ffs", new) as writer:
+                    writer.write(table)
+                scans.append(partial(_scan, path, readerFormat=old))
+            yield Row(f"a float is {what}", "with a cast", *side_by_side(scans[0], scans[1], 9), RECORDS, goal=0.95)
 
 
 def _compare_loops() -> Row:

@@ -55,37 +55,35 @@ def _compare(fields: dict[str, str], table: pa.Table) -> Iterator[Row]:
         yield Row(f"{1 + len(fields)} numbers, one becomes a decimal", "with `defaults`", *times, RECORDS, goal=0.95)
 
 
+def _compare_loops() -> Row:
+    values = pa.array(np.arange(RECORDS, dtype=np.int32) % 1000)
+    table = pa.table({"x": pa.ListArray.from_arrays(np.arange(0, RECORDS + 1, 10, dtype=np.int32), values)})
+    old = pbio.Format.of({"probe": {"x": "int16[]"}})
+    steps = []
+    for cast in ("", "(short)"):
+        loop = f"for (i = 0; i < new.x_count; i++) old.x[i] = {cast} new.x[i];"
+        steps.append(pbio.evolve(old, {"probe": {"x": "int32[]"}}, f"{{ int i; old.x_count = new.x_count; {loop} }}"))
+    return _compare_steps("only a list of 10, all narrowed", table, old, steps)
+
+
 def _compare_floats() -> Iterator[Row]:
     """The decoder checks a factor, and the kernel a product."""
     old = pbio.Format.of({"probe": {"x": "float64"}})
     table = pa.table({"x": np.arange(RECORDS, dtype=np.float64)})
     for what, value in (("scaled", "new.x * 1.8 + 32"), ("squared", "new.x * new.x")):
-        with tempfile.TemporaryDirectory() as folder:
-            scans = []
-            for number, cast in enumerate(("", "(double)")):
-                new = pbio.evolve(old, old.record, f"{{ old.x = {cast} ({value}); }}")
-                with pbio.open_writer(path := f"{folder}/{number}.ffs", new) as writer:
-                    writer.write(table)
-                scans.append(partial(_scan, path, readerFormat=old))
-            yield Row(f"a float is {what}", "with a cast", *side_by_side(scans[0], scans[1], 9), RECORDS, goal=0.95)
+        steps = [pbio.evolve(old, old.record, f"{{ old.x = {cast} ({value}); }}") for cast in ("", "(double)")]
+        yield _compare_steps(f"a float is {what}", table, old, steps)
 
 
-def _compare_loops() -> Row:
-    count = RECORDS // 10
-    values = pa.array(np.arange(RECORDS, dtype=np.int32) % 1000)
-    table = pa.table({"x": pa.ListArray.from_arrays(np.arange(0, RECORDS + 1, 10, dtype=np.int32), values)})
-    old = pbio.Format.of({"probe": {"x": "int16[]"}})
+def _compare_steps(what: str, table: pa.Table, old: pbio.Format, versions: list[pbio.Format]) -> Row:
+    """Read a table as `old` from two versions. The step of the first is checked, and that of the second has a cast."""
     with tempfile.TemporaryDirectory() as folder:
         scans = []
-        for number, cast in enumerate(("", "(short)")):
-            loop = f"for (i = 0; i < new.x_count; i++) old.x[i] = {cast} new.x[i];"
-            new = pbio.evolve(old, {"probe": {"x": "int32[]"}}, f"{{ int i; old.x_count = new.x_count; {loop} }}")
-            with pbio.open_writer(path := f"{folder}/{number}.ffs", new) as writer:
+        for number, version in enumerate(versions):
+            with pbio.open_writer(path := f"{folder}/{number}.ffs", version) as writer:
                 writer.write(table)
             scans.append(partial(_scan, path, readerFormat=old))
-        return Row(
-            "only a list of 10, all narrowed", "with a cast", *side_by_side(scans[0], scans[1], 9), count, goal=0.95
-        )
+        return Row(what, "with a cast", *side_by_side(scans[0], scans[1], 9), table.num_rows, goal=0.95)
 
 
 def _scan(path: str, **options: Any) -> int:

@@ -50,7 +50,7 @@ from ecode.typed import (
     static_path,
     walk,
 )
-from ecode.typed.walking import has_effect, is_of_output, with_children
+from ecode.typed.walking import is_of_output, with_children
 from ecode.types import FLOAT32, FLOAT64, INT32, Basic
 from morph.chains.null_flags.nodes import after, assign, negate, number, read
 from morph.chains.traps import Traps
@@ -92,19 +92,31 @@ class _Checker:
         self.flags = {holder: self.traps.declare(INT32) for holder in self._waiting if holder in flagged}
 
     def check(self, written: Typed) -> Typed:
-        node = _expand(written) if isinstance(written, CompoundAssign) and _is_float(written) else written
-        if not (isinstance(node, Assign) and _is_float(node)):
+        if not (isinstance(written, Assign | CompoundAssign) and _is_float(written)):
             return written
+        if isinstance(written, Assign):
+            return self._check_assignment(written, written.place) or written
+        if written.is_old:  # `x++` cannot overflow
+            return written
+        before = list[Expression]()
+        fixed = self.traps.fix_update(written, before, lambda part: part)
+        steps = [cast(Assign, step) for step in (*before, _expand(fixed))]
+        checked = [self._check_assignment(step, written.place) if _is_float(step) else None for step in steps]
+        *first, last = (new or old for new, old in zip(checked, steps, strict=True))
+        return after(first, last) if any(checked) else written
+
+    def _check_assignment(self, node: Assign, named: Place) -> Assign | None:
+        """Return None if it needs no check. A message names the place `named`."""
         path, holder = field_path(node.place), _find_holder(node.place)
         if is_of_output(node.place) and path in self._unwanted and holder not in self._waiting:
-            return written
+            return None
         watcher = _Watcher(self.traps, self.flags)
         value = watcher.watch(node.value)
         if not watcher.overflows and holder not in self.flags:
-            return written
+            return None
         at, before = self.traps.at, list[Expression]()
         kept = self.traps.keep(value, before)
-        name, reason = path or (place_text(node.place),), f"({node.type}) {MISFIT}"
+        name, reason = field_path(named) or (place_text(named),), f"({node.type}) {MISFIT}"
         before += (self.traps.require(negate(is_lost), self.traps.add(name, reason)) for is_lost in watcher.losses)
         has_overflowed = reduce(partial(Arithmetic, at, INT32, "|"), watcher.overflows or [number(at, 0)])
         is_wrong = Logical(at, INT32, "&&", negate(_is_finite(replace(kept, at=at))), has_overflowed)
@@ -233,10 +245,10 @@ def _is_float(node: Typed) -> bool:
     return getattr(node, "type", None) in (FLOAT32, FLOAT64)
 
 
-def _expand(node: CompoundAssign) -> Assign | CompoundAssign:
-    """Spell `old.sum += x` as `old.sum = old.sum + x`, unless the place or the old value can be had only once."""
-    if node.is_old or has_effect(node.place) or not (isinstance(node.common, Basic) and isinstance(node.type, Basic)):
-        return node
+def _expand(node: CompoundAssign) -> Assign:
+    """Spell `old.sum += x` as `old.sum = old.sum + x`."""
+    assert isinstance(node.type, Basic)
+    assert isinstance(node.common, Basic)
     at, type_, old = node.at, node.type, Read(node.at, node.type, node.place)
     if node.common == type_:
         return Assign(at, type_, node.place, Arithmetic(at, type_, node.op, old, node.value))

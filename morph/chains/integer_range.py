@@ -48,7 +48,6 @@ from ecode.typed import (
     Return,
     Sequence,
     Statement,
-    Target,
     Typed,
     TypedProgram,
     Unset,
@@ -183,21 +182,12 @@ class _Checker:
         if _is_unsigned_variable(node.place):
             return replace(node, place=self.visit(node.place), value=self._let_wrap(node.value))
         before: list[Expression] = []
-        value = self.traps.keep(self.visit(node.value), before) if has_assignment(node.value) else node.value
-        place = self._fix_place(node.place, before)
+        fixed = self.traps.fix_update(node, before, self.visit)
+        place, value = fixed.place, fixed.value
         old = self.traps.keep(Read(node.at, type_, place), before)
         result = Arithmetic(node.at, common, node.op, _convert(old, common), value)
         checked = self._check_assignment(Assign(node.at, type_, place, _convert(result, type_), node.resizes))
         return Sequence(node.at, type_, (*before, checked), old) if node.is_old else after(before, checked)
-
-    def _fix_place[N: Typed](self, node: N, before: list[Expression]) -> N:
-        """Return a place that can be evaluated twice."""
-        if isinstance(node, FieldOf | Element) or (isinstance(node, Target) and not has_assignment(node)):
-            return with_children(node, partial(self._fix_place, before=before))
-        if isinstance(node, Target):
-            return cast(N, replace(node, pointer=self.traps.keep(self.visit(node.pointer), before)))
-        is_impure = any(isinstance(part, Assign | CompoundAssign | Call) for part in walk(node))
-        return cast(N, self.traps.keep(self.visit(cast(Expression, node)), before)) if is_impure else node
 
     def _check_assignment(self, node: Assign) -> Expression:
         place, type_ = node.place, node.type
@@ -285,11 +275,31 @@ class _Checker:
             tested = self._test_sum(given, wanted, is_stored, type_ if type_.size == given.type.size else None)
             return tested._replace(value=value if tested.value is given else _convert(tested.value, type_))
         checked = self.visit(given, is_stored=is_stored) if is_stored else self._let_wrap(given)
-        if has_only_bits_of(given, room) or _is_shifted(given):
+        if has_only_bits_of(given, room):
             return _Tested(value if checked is given else _convert(checked, type_), [], [])
         before: list[Expression] = []
+        if _is_shifted(given):
+            tests: list[Expression] = []
+            parts = self._test_bits(checked, type_, before, tests)
+            return (
+                _Tested(_convert(parts, type_), before, tests) if tests else _Tested(_convert(checked, type_), [], [])
+            )
         kept = self.traps.keep(checked, before)
         return _Tested(_convert(kept, type_), before, self._test_range(kept, find_range(given), room))
+
+    def _test_bits(
+        self, node: Expression, type_: Basic, before: list[Expression], tests: list[Expression]
+    ) -> Expression:
+        """Test that the `low` of `high << 8 | low` has no more bits than a type. Each part is kept in its turn."""
+        given = _unconverted(node)
+        assert isinstance(node.type, Basic)
+        if isinstance(given, Arithmetic) and given.op in ("|", "^") and _is_shifted(given):
+            left, right = (self._test_bits(part, type_, before, tests) for part in (given.left, given.right))
+            return _convert(replace(given, left=left, right=right), node.type)
+        kept, room = self.traps.keep(given, before), (-(2 ** (8 * type_.size - 1)), 2 ** (8 * type_.size) - 1)
+        if not (_is_shifted(given) or has_only_bits_of(given, room)):
+            tests += self._test_range(kept, find_range(given), room)
+        return _convert(kept, node.type)
 
     def _test_sum(
         self, node: Arithmetic | Negate, room: tuple[int, int], is_stored: bool, read_as: Basic | None = None

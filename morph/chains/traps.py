@@ -2,26 +2,40 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
+from typing import cast
 
 from ecode.typed import (
     Arithmetic,
     Assign,
     Block,
+    Call,
     Choice,
+    CompoundAssign,
     Constant,
     Declare,
+    Element,
     Expression,
+    FieldOf,
     Local,
     Read,
     Statement,
+    Target,
+    Typed,
     TypedProgram,
     ValueType,
     Variable,
+    children,
+    walk,
 )
+from ecode.typed.walking import has_assignment, with_children
 from ecode.types import INT32
 from morph.refusals import TRAP, remark
 from morph.units import Path
+
+type _Check = Callable[[Expression], Expression]
 
 
 class Traps:
@@ -61,6 +75,23 @@ class Traps:
         kept = self.declare(value.type)
         before.append(Assign(self.at, value.type, kept, value))
         return Read(self.at, value.type, kept)
+
+    def fix_update(self, node: CompoundAssign, before: list[Expression], check: _Check) -> CompoundAssign:
+        """Return an update whose place can be evaluated twice. As in E-code, its value is computed before its place.
+
+        Args:
+            check: rewrites the value, the indexes and the pointers that are kept.
+        """
+        value = self.keep(check(node.value), before) if any(map(has_assignment, children(node))) else node.value
+        return replace(node, place=self._fix_place(node.place, before, check), value=value)
+
+    def _fix_place[N: Typed](self, node: N, before: list[Expression], check: _Check) -> N:
+        if isinstance(node, FieldOf | Element) or (isinstance(node, Target) and not has_assignment(node)):
+            return with_children(node, partial(self._fix_place, before=before, check=check))
+        if isinstance(node, Target):
+            return cast(N, replace(node, pointer=self.keep(check(node.pointer), before)))
+        is_impure = any(isinstance(part, Assign | CompoundAssign | Call) for part in walk(node))
+        return cast(N, self.keep(check(cast(Expression, node)), before)) if is_impure else node
 
     def finish(self, body: Statement, *last: Statement) -> TypedProgram:
         """Return the program with a new body, and some statements after it; the same object if it has no trap."""

@@ -75,6 +75,7 @@ WRAPS = {
     "constant": ("if (new.x) old.x = 70000;", "int16", "int32", {0: 0}, 1),
     "pointer": ("short n; if (new.x) { n = *new.x; old.x = &n; }", "*int16", "*int32", {None: None, 7: 7}, 70000),
     "elements": (EACH, "int16[]", "int32[]", {(1, 2): [1, 2]}, [1, 70000]),
+    "beside a shift": ("old.x = 1 << 8 | new.x;", "int16", "int32", {1: 257, 32768: -32512}, 70000),
     "returned": ("return old.x = new.x;", "int16", "int32", {7: 7}, 70000),
     "character": (COPY, "char", "int32", {200: 200}, 300),
     "corrected in part": (COPY + "if (new.x < 0) old.x = 0;", "int16", "int32", {-70000: 0}, 70000),
@@ -407,6 +408,8 @@ OVERFLOWS = {
     "after a cast": ("old.x = (double) (new.x * 10) * 10;", "float64", 2.0, 200.0),
     "divisor": ("double n = new.x * new.x; old.x = new.x / sqrt(n);", "float64", 2.0, 1.0),
     "array": ("double t[2]; t[0] = new.x * 100; t[1] = 1; old.x = t[0] * t[1];", "float64", 2.0, 200.0),
+    "moving index": ("double t[1]; int i; t[0] = new.x; t[i++] *= new.x; old.x = t[0];", "float64", 2.0, 4.0),
+    "moving index and term": ("double t[1]; int i; t[i++] += new.x * new.x; old.x = t[0];", "float64", 2.0, 4.0),
     "branch": ("old.x = new.x > 0 ? new.x * 100 : 0;", "float64", 2.0, 200.0),
 }
 
@@ -458,6 +461,8 @@ def test_a_program_may_limit_a_float_after_it_has_overflowed(folder, own):
         ("uint16", "uint16", "old.x = (new.a << 14) | (new.b >> 1);", 16387),
         ("int32", "int32", "int v[1]; int *p = v; *p++ += new.a; old.x = v[0];", 5),
         ("int32", "int32", "old.x = new.a; old.x -= old.x++;", 1),
+        ("int32", "int32", "int v[1]; int i; v[i++] += new.a + i; old.x = v[0];", 5),
+        ("float64", "float64", "double v[1]; int i; v[0] = 2; v[i++] *= new.a + i; old.x = v[0];", 10),
     ],
 )
 def test_right_arithmetic_passes_the_checks(tmp_path, made, given, text, expected):

@@ -21,6 +21,7 @@ from morph.units import Path, field_at
 TRAP = "1 / 0"
 NOT_NULLABLE = "cannot be null"
 MISFIT = "cannot hold the value"
+LACKS_ELEMENTS = "lacks elements, which cannot be null"
 OTHER_LENGTH = "elements, and the value has another number"
 
 OVERFLOW, RESULT_MISFIT = f"{TRAP}L", "cannot hold the result"

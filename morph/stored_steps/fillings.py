@@ -15,11 +15,9 @@ from ecode.typed import (
     Assign,
     Block,
     Compare,
-    Constant,
     CopyRecord,
     Element,
     Evaluate,
-    Expression,
     FieldOf,
     If,
     Local,
@@ -41,7 +39,7 @@ from morph.analysis.marks import find_marked, find_tested
 from morph.analysis.pointees import without_pointees
 from morph.analysis.slots import list_prefixes
 from morph.effects import parameter_type
-from morph.stored_steps.open_loops import OpenLoop, find_open_loop, to_variable, unconverted
+from morph.stored_steps.open_loops import OpenLoop, find_open_loop, to_constant, to_variable
 from morph.twins import list_fixed_arrays
 from morph.units import Path, overlaps
 
@@ -167,7 +165,7 @@ class _Finder:
     def _find_bound(self, loop: Loop) -> Iterator[tuple[Variable, int]]:
         match loop.condition:
             case Compare(op="<" | "<=" as op, left=left, right=right) if loop.tests_first:
-                variable, bound = to_variable(left), _to_constant(right)
+                variable, bound = to_variable(left), to_constant(right)
                 if variable and bound is not None and not writes([loop.body], variable):
                     yield variable, bound + (op == "<=")
 
@@ -201,7 +199,7 @@ class _Finder:
             case Evaluate(expression=Assign(place=Element(array=FieldOf() as array) as place) as assignment):
                 marked = find_marked(place, structs)
                 filling = self.fillings.get(field_path(marked or place))
-                index = _to_constant(place.index)
+                index = to_constant(place.index)
                 is_ordered = isinstance(choice.condition, Not) and find_tested(choice.condition, structs) is None
                 if filling and index is not None and is_ordered and (marked or is_refusal(assignment)):
                     filling.nulls.append((Site(self._find_start(assignment), array.at, choice.at), index))
@@ -233,7 +231,7 @@ class _Finder:
             array = place.array if isinstance(place, Element) else None
             if isinstance(place, Element) and isinstance(array, FieldOf) and field_path(array) in self.fillings:
                 filling, site = self.fillings[field_path(array)], Site(start, array.at, start)
-                index, counter = _to_constant(place.index), to_variable(place.index)
+                index, counter = to_constant(place.index), to_variable(place.index)
                 if open_loop := find_open_loop(self.program.checked.body, self._entered, place):
                     filling.open_writes.append((site, open_loop))
                 else:
@@ -262,10 +260,3 @@ class _Finder:
         """List the values of an index; None if it may have any."""
         indexes = self.find_indexes().get(id(element), {None})
         return None if None in indexes else {index for index in indexes if index is not None}
-
-
-def _to_constant(value: Expression) -> int | None:
-    match unconverted(value):
-        case Constant(value=int(number)):
-            return number
-    return None

@@ -64,26 +64,46 @@ def find_open_loop(body: Statement, entered: Sequence[Loop | If], element: Eleme
         entered: the statements around the write, from the outermost.
     """
     counter = to_variable(element.index)
+    loop = find_counting_loop(entered, counter) if counter else None
+    if counter is None or loop is None or any(isinstance(node, Goto) for node in walk(body)):
+        return None
+    if not list_input_bounds(body, loop, entered, counter) or _resizes_around(loop, element):
+        return None
     loops = [outer for outer in entered if isinstance(outer, Loop)]
-    counting = [loop for loop in loops if counter and writes([loop], counter)]
-    if counter is None or not counting or any(isinstance(node, Goto) for node in walk(body)):
-        return None
-    loop = counting[-1]
-    if not all(_is_step(node) for node in walk(loop) if _assigns(node, counter)):
-        return None
     choosing = {part.variable for part in walk(element.array) if isinstance(part, Local)}
     is_repeated = any(outer.at < loop.at and not _counts_any(outer, choosing) for outer in loops)
     if is_repeated or any(writes([loop], variable) for variable in choosing):
         return None
     may_skip = any(isinstance(node, Continue) for node in walk(loop.body)) and not writes([loop.body], counter)
-    branch, is_open = loop.body.at if may_skip else None, _ends_by_input(body, loop)
+    branch = loop.body.at if may_skip else None
     for choice in (inner for inner in entered if isinstance(inner, If) and inner.at > loop.at):
         if _bounds_counter(body, loop, choice.condition, counter):
-            branch, is_open = None, True
+            branch = None
         elif not writes([choice], counter):  # which would leave no gap
             branch = branch or choice.at
     bounds = [_spell_bounds(part) for part in reversed(list(walk(element.array))) if isinstance(part, Element)]
-    return OpenLoop(loop.at, counter.name, branch, " && ".join(bounds)) if is_open and all(bounds) else None
+    return OpenLoop(loop.at, counter.name, branch, " && ".join(bounds)) if all(bounds) else None
+
+
+def find_counting_loop(entered: Sequence[Loop | If], counter: Variable) -> Loop | None:
+    """Find the innermost loop that changes a variable, if it only counts with it."""
+    loops = [outer for outer in entered if isinstance(outer, Loop) and writes([outer], counter)]
+    return loops[-1] if loops and all(_is_step(node) for node in walk(loops[-1]) if _assigns(node, counter)) else None
+
+
+def list_input_bounds(body: Statement, loop: Loop, entered: Sequence[Loop | If], counter: Variable) -> list[Expression]:
+    """List the conditions by which the input ends a loop, or the rounds in which it reaches a statement."""
+    choices = (node for node in walk(loop.body) if isinstance(node, If))
+    exits = [one.condition for one in choices if any(isinstance(node, Break | Return) for node in walk(one))]
+    ends = [condition for condition in (loop.condition, *exits) if condition and _reads_input(body, condition)]
+    around = (inner.condition for inner in entered if isinstance(inner, If) and inner.at > loop.at)
+    return ends + [condition for condition in around if _bounds_counter(body, loop, condition, counter)]
+
+
+def _resizes_around(loop: Loop, element: Element) -> bool:
+    """Whether a loop may itself make the structure that has the array."""
+    around = {part.name for part in walk(element) if isinstance(part, FieldOf)}
+    return any(around.intersection(node.resizes) for node in walk(loop) if isinstance(node, Assign | CompoundAssign))
 
 
 def _spell_bounds(element: Element) -> str:
@@ -112,12 +132,6 @@ def _spell(node: Typed) -> str:
 
 def _counts_any(loop: Loop, variables: set[Variable]) -> bool:
     return any(loop.step and writes([loop.step], variable) for variable in variables)
-
-
-def _ends_by_input(body: Statement, loop: Loop) -> bool:
-    choices = (node for node in walk(loop.body) if isinstance(node, If))
-    exits = [one.condition for one in choices if any(isinstance(node, Break | Return) for node in walk(one))]
-    return any(_reads_input(body, condition) for condition in (loop.condition, *exits) if condition)
 
 
 def _bounds_counter(body: Statement, loop: Loop, condition: Expression, counter: Variable) -> bool:
@@ -163,6 +177,13 @@ def to_variable(value: Expression) -> Variable | None:
     match unconverted(value):
         case Read(place=Local(variable=variable)):
             return variable
+    return None
+
+
+def to_constant(value: Expression) -> int | None:
+    match unconverted(value):
+        case Constant(value=int(number)):
+            return number
     return None
 
 

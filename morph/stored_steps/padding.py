@@ -29,7 +29,7 @@ from ecode.syntax.lexer import Lexeme, Lexer
 from ecode.types import INT32, STRING, Array, Field, Pointer, Record, without_pointers
 from morph.effects import parameter_type
 from morph.places import member
-from morph.refusals import TRAP, remark
+from morph.refusals import LACKS_ELEMENTS, TRAP, remark
 from morph.stored_steps.fillings import Filling, Site, find_fillings
 from morph.twins import with_marked_elements
 from morph.units import Path, record_to_fields
@@ -91,7 +91,7 @@ def _list_edits(program: Program, path: Path, marks: str | None, filling: Fillin
         holder = _spell_holder(text, site)
         if marks is None:
             array = member(holder, path[-1])
-            padding = f"{array}[{TRAP}] = {array}[0];{remark(path, 'lacks elements, which cannot be null')}\n"
+            padding = f"{array}[{TRAP}] = {array}[0];{remark(path, LACKS_ELEMENTS)}\n"
         else:
             mark = f"{member(holder, marks)}[{_COUNTER}] = 1;"
             ranges = _list_ranges(filling.unwritten)

@@ -5,6 +5,7 @@ rescaled      decimals and times that a program takes for numbers of another sca
 renumbered    numbers of an enumeration that get another name
 quotients     divisions of integers that become a float
 other_units   fields that get a value in another unit than they state
+zeros         fixed arrays in which a step may leave zeros
 program_flow  follows values through the variables, branches and loops of a program
 unit_flow     follows the stated units of fields through expressions and assignments
 quantities    products of units, and whether one is the unit of a field

@@ -43,6 +43,7 @@ from morph.suspects.quotients import find_cut_quotients, list_cut_quotients
 from morph.suspects.renumbered import find_renumbered
 from morph.suspects.rescaled import find_rescaled
 from morph.suspects.unit_flow import UnitFlow, Value, field_to_quantity, node_to_place
+from morph.suspects.zeros import find_zeros
 from morph.transforms import compile_transform
 from morph.units import Path, field_at, has_units, record_to_fields, with_inner_units
 
@@ -140,6 +141,16 @@ def check_values(place: str, program: Program, others: tuple[Program, ...] = ())
     return tuple(suspects)
 
 
+@lru_cache(maxsize=1 << 9)
+def check_zeros(place: str, program: Program) -> tuple[Suspect, ...]:
+    """The fixed arrays in which a complete step may leave zeros."""
+    hint = "if zeros are meant, assign them to all its elements in a loop; or let one loop of plain assignments fill it"
+    reason = "{}: the elements of {!r} that the program does not reach would be zero, and look like values"
+    return tuple(
+        Suspect(reason.format(place, ".".join(path)), hint, "code", (Concern(path),)) for path in find_zeros(program)
+    )
+
+
 def _list_records(program: Program, mode: Mode) -> list[Record]:
     return [param.type for param in program.params if param.mode is mode and isinstance(param.type, Record)]
 
@@ -203,6 +214,7 @@ def check_places(old: Record, new: Record, ecode: str, changes: Changes, upgrade
     Raises MORPH_BAD_TRANSFORM.
     """
     program = compile_transform(ecode, new, old)
+    yield from check_zeros("ecode", program)
     for name in (name for name, text in changes.items() if text is not None):
         path = text_to_path(name, old) or ()
         if len(path) > 1 and isinstance(effect_at(programs_to_effects([program]), path), Unwritten):

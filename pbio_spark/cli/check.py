@@ -16,7 +16,7 @@ from morph.evolution.complete import complete_transform
 from morph.evolution.renames import known_renames
 from morph.evolution.suggest import changes_to_json, suggest_changes
 from morph.shortform.exact import ScaleDoubt
-from morph.suspects.find import Concern, Suspect, check_step, check_stored_text, check_values
+from morph.suspects.find import Concern, Suspect, check_step, check_stored_text, check_values, check_zeros
 from morph.units import Path, record_to_paths
 from pbio_spark.base.doubts import resolve_strict
 from pbio_spark.base.errors import PbioError
@@ -252,7 +252,9 @@ class _Gate:
             self.losses += 1
             yield f"  {'LOSS':8}old readers reject the records: {printable(found.rejection)}"
         stored = [self._graph.program(hop) for hop in found.route if not hop.is_own]
-        shipped = (doubt for program in stored for doubt in check_values(_STORED, program))
+        shipped = (
+            doubt for program in stored for check in (check_values, check_zeros) for doubt in check(_STORED, program)
+        )
         for doubt in (*self._doubts, *shipped):
             is_allowed = bool(doubt.concerns) and all(self._is_allowed(concern.field) for concern in doubt.concerns)
             counts = resolve_strict(None) and not is_allowed

@@ -116,8 +116,6 @@ def test_a_list_may_have_null(elements, expected):
         ("int i; for (i = new.id; i > 0; i--) old.cells[i] = new.cells[i];", [None, 2, None]),
         ("int i; for (i = 0; i < 9 * new.id; i++) if (i < 3) old.cells[i] = i;", [0, 1, 2]),
         ("int i; for (i = 0; i < new.id; i++) old.cells[i] = 7; for (; i < 3; i++) old.cells[i] = 0;", [7, 0, 0]),
-        ("int i; for (i = 0; i < new.id; i++) old.cells[i] = 7; old.id = old.cells[2];", [7, 0, 0]),
-        ("int i, j; for (j = 0; j < 2; j++) for (i = j; i < j + new.id; i++) old.cells[i] = 7;", [7, 7, 0]),
         ("int i; for (i = 0; i < 3; i++) { if (i >= new.id) break; old.cells[i] = 7; }", [7, None, None]),
         ("int i; for (i = 0; i < 3; i++) if (i < new.id) old.cells[i] = 7;", [7, None, None]),
         ("int i = 0; while (i < new.id) {old.cells[i] = 1;old.cells[i] = 7;i++;}", [7, None, None]),

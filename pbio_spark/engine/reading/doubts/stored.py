@@ -13,7 +13,7 @@ from ecode.support.remedies import Remedies, Remedy
 from morph.effects import effect_at
 from morph.errors import MorphError
 from morph.shortform.recovery import recover_expressions
-from morph.suspects.find import Suspect, check_values, correct_expression, correct_program
+from morph.suspects.find import Suspect, check_values, check_zeros, correct_expression, correct_program
 from morph.transforms import BY_NAME, Transform, TransformGraph, find_stored_program
 from morph.units import Path, overlaps
 from pbio_spark.engine.reading.doubts.query import ReadQuery
@@ -37,6 +37,7 @@ def find_stored_doubts(query: ReadQuery, taken: Transform) -> Iterator[StepDoubt
         doubted = {concern.field for suspect in stored for concern in suspect.concerns}
         found = check_values("its program", program) if stored else ()
         suspects = [one for one in found if not one.concerns or doubted.intersection(c.field for c in one.concerns)]
+        suspects += () if taken.is_derived else check_zeros("its program", find_stored_program(graph, step))
         ecode, upgrade = correct_program(program, suspects), dict(step.upgrade)
         if upgrade and (taken.is_derived or suspects):  # an entry that replaces the step corrects both directions
             inverse = graph.program(step.invert())

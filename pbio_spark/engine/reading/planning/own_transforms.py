@@ -17,7 +17,7 @@ from morph.evolution.complete import StepWarning, complete_transform
 from morph.evolution.entry_ends import EntryEnds
 from morph.evolution.links import link_types
 from morph.shortform.expressions import text_to_path
-from morph.suspects.find import Suspect, check_step
+from morph.suspects.find import Suspect, check_step, check_zeros
 from morph.transforms import ComposedTransform, record_to_meaning
 from morph.units import Path, field_at
 from pbio_spark.base.doubt_kinds import DoubtKind
@@ -209,18 +209,19 @@ def _complete(text: TransformText, new: Format, old: Format) -> tuple[Transform,
         ecode, upgrade = complete_transform(
             old.record, new.record, text.changes, text.ecode, text.upgrade, warnings.append
         )
-        statics = text.ecode is not None and compile_transform(ecode, new.record, old.record, is_own=True).statics
+        program = None if text.ecode is None else compile_transform(ecode, new.record, old.record, is_own=True)
     except MorphError as error:
         cause = error.__cause__
         reason = f"does not compile: {cause.summary}" if isinstance(cause, EcodeError) else f"is wrong: {error.reason}"
         raise PbioError("PBIO_BAD_PROGRAM", f"the transform {what} {reason}", hint=recall_hint(error)) from error
-    if statics:
+    if program and program.statics:
         raise PbioError(
             "PBIO_BAD_PROGRAM",
-            f"the transform {what} keeps state ({', '.join(statics)}), but the records of a read have no order",
+            f"the transform {what} keeps state ({', '.join(program.statics)}), but the records of a read have no order",
             hint="keep state in Spark",
         )
     step = Transform(new.id.hex(), old.id.hex(), ecode, is_own=True, upgrade=upgrade)
     findings: list[StepWarning | Suspect] = [*warnings]
     findings += check_step(old.record, new.record, text.changes, text.ecode, text.upgrade)
+    findings += check_zeros("ecode", program) if program else ()
     return step, [_finding_to_doubt(step, finding) for finding in findings]

@@ -1,0 +1,84 @@
+"""A step that may leave zeros in a fixed array is a doubt wherever readers cannot make them null."""
+
+import pytest
+
+import pbio_spark as pbio
+from tests.hints.following import put, read
+
+DOUBT = "PBIO_DOUBTFUL_CODE.*elements of 'a[.m]*' that the program does not reach"
+NEW = {"r": {"id": "int32", "v": "int16[]"}}
+EACH = "for (i = 0; i < new.v_count; i++)"
+ROW, GRID = "int16[3]", "int16[2][2]"
+ZEROS = {ROW: "for (i = 0; i < 3; i++) old.a[i] = 0;", GRID: "for (i = 0; i < 4; i++) old.a[i / 2][i % 2] = 0;"}
+
+
+@pytest.fixture(autouse=True)
+def _in_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def older(type_):
+    return {"r": {"id": "int32", "a": type_}, **({"cell": {"m": ROW}} if "cell" in type_ else {})}
+
+
+def evolve(type_, code, **options):
+    return pbio.evolve(older(type_), NEW, f"{{ int i, j; {code} }}", changes={}, **options)
+
+
+@pytest.mark.parametrize(
+    ("type_", "code", "expected"),
+    [
+        (GRID, f"{EACH} for (j = 0; j < 2; j++) old.a[i][j] = new.v[i];", [[5, 5], [0, 0]]),
+        (GRID, "for (i = 0; i < 2; i++) old.a[i][0] = 7;", [[7, 0], [7, 0]]),
+        (ROW, f"{EACH} old.a[i] = new.v[i]; old.a[2] = 9;", [5, 0, 9]),
+        (ROW, f"{EACH} j = old.a[i] = new.v[i];", [5, 0, 0]),
+        (ROW, f"{EACH} old.a[i] = new.v[i], j++;", [5, 0, 0]),
+        (ROW, "for (i = 0; i < 2; i++) (old.a[i]) = 7;", [7, 7, 0]),
+        (ROW, f"{EACH} old.a[i] = new.v[i]; j = old.a[2];", [5, 0, 0]),
+        (ROW, "for (j = 0; j < 2; j++) for (i = j; i < j + new.v_count; i++) old.a[i] = 7;", [7, 7, 0]),
+    ],
+)
+def test_the_zeros_are_doubted_until_the_step_assigns_them(type_, code, expected):
+    with pytest.raises(pbio.PbioError, match=DOUBT):
+        evolve(type_, code)
+    shipped = evolve(type_, code, strict=False)
+    put(shipped, {"id": 1, "v": [5]})
+    with pytest.raises(pbio.PbioError, match=DOUBT):
+        read(readerFormat=older(type_))
+    assert read(readerFormat=older(type_), columns=["id"]) == {"id": [1]}
+    assert read(readerFormat=shipped)["v"] == [[5]]
+
+    entry = {"from": "r@2", "to": "r@1", "changes": {}}
+    with pytest.raises(pbio.PbioError, match=DOUBT):
+        read(readerFormat=older(type_), transforms=[entry | {"ecode": f"{{ int i, j; {code} }}"}])
+    corrected = entry | {"ecode": f"{{ int i, j; {ZEROS[type_]} {code} }}"}
+    assert read(readerFormat=older(type_), transforms=[corrected])["a"] == [expected]
+
+
+def test_a_loop_that_makes_the_structure_around_its_array_is_doubted():
+    with pytest.raises(pbio.PbioError, match=DOUBT):
+        evolve("cell[]", f"{EACH} {{ old.a_count = 1; old.a[0].m[i] = new.v[i]; }}")
+
+
+@pytest.mark.parametrize(
+    ("type_", "code", "expected"),
+    [
+        (GRID, "for (i = 0; i < 2; i++) old.a[i][i] = 1;", [[1, 0], [0, 1]]),
+        (GRID, f"{EACH} old.a[i][0] += new.v[i];", [[5, 0], [0, 0]]),
+        (
+            GRID,
+            "for (i = 0; i < 2; i++) for (j = 0; j < 2; j++) "
+            "if (i < new.v_count) old.a[i][j] = 1; else old.a[i][j] = 2;",
+            [[1, 1], [2, 2]],
+        ),
+        (GRID, "for (i = 0; i < new.id; i++) for (j = 0; j < 2; j++) old.a[i][j] = 7;", [[7, 7], [0, 0]]),
+        (ROW, f"{EACH} old.a[i] = new.v[i]; for (i = new.v_count; i < 3; i++) old.a[i] = -1;", [5, -1, -1]),
+        (ROW, f"old.a[0] = old.a[1] = old.a[2] = 1; {EACH} old.a[i] = new.v[i];", [5, 1, 1]),
+        (ROW, "old.a[new.id] = 1;", [0, 1, 0]),
+    ],
+    ids=["diagonal", "sums", "both branches", "stored count", "rest", "constants", "chosen"],
+)
+def test_a_step_that_means_its_zeros_or_leaves_none_is_silent(type_, code, expected, caplog):
+    put(evolve(type_, code), {"id": 1, "v": [5]})
+    assert read(readerFormat=older(type_))["a"] == [expected]
+    assert not caplog.text

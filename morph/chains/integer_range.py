@@ -38,6 +38,7 @@ from ecode.typed import (
     Evaluate,
     Expression,
     FieldOf,
+    Invert,
     Local,
     Logical,
     Loop,
@@ -293,11 +294,12 @@ class _Checker:
         """Test that the `low` of `high << 8 | low` has no more bits than a type. Each part is kept in its turn."""
         given = _unconverted(node)
         assert isinstance(node.type, Basic)
-        if isinstance(given, Arithmetic) and given.op in ("|", "^") and _is_shifted(given):
+        if isinstance(given, Arithmetic) and given.op == "|" and _is_shifted(given):
             left, right = (self._test_bits(part, type_, before, tests) for part in (given.left, given.right))
             return _convert(replace(given, left=left, right=right), node.type)
         kept, room = self.traps.keep(given, before), (-(2 ** (8 * type_.size - 1)), 2 ** (8 * type_.size) - 1)
-        if not (_is_shifted(given) or has_only_bits_of(given, room)):
+        are_bits = any(isinstance(part, Invert) or _is_shifted(cast(Expression, part)) for part in walk(given))
+        if not (are_bits or has_only_bits_of(given, room)):
             tests += self._test_range(kept, find_range(given), room)
         return _convert(kept, node.type)
 

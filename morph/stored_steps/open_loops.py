@@ -7,21 +7,22 @@ while (i < 4) { if (new.v[i] < 0) break; old.a[i] = ...; i++; }
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
 from typing import NamedTuple
 
 from ecode.passes.count_loops import writes
 from ecode.typed import (
-    Arithmetic,
     Assign,
+    Block,
     Break,
     Compare,
     CompoundAssign,
     Constant,
     Continue,
     Convert,
-    Declare,
     Element,
+    Evaluate,
     Expression,
     FieldOf,
     Goto,
@@ -29,15 +30,19 @@ from ecode.typed import (
     Local,
     Loop,
     Parameter,
+    Place,
     Read,
     Return,
     Statement,
     Typed,
     Variable,
+    children,
+    is_of_input,
     root,
     walk,
 )
 from ecode.types import Array
+from morph.analysis.place_slots import list_around
 from morph.places import member
 
 
@@ -64,20 +69,21 @@ def find_open_loop(body: Statement, entered: Sequence[Loop | If], element: Eleme
         entered: the statements around the write, from the outermost.
     """
     counter = to_variable(element.index)
-    loop = find_counting_loop(entered, counter) if counter else None
+    loop = next(reversed(list_moving_loops(body, entered, element)), None)
     if counter is None or loop is None or any(isinstance(node, Goto) for node in walk(body)):
         return None
-    if not list_input_bounds(body, loop, entered, counter) or _resizes_around(loop, element):
+    if not list_input_bounds(body, loop, entered) or _resizes_around(loop, element):
         return None
     loops = [outer for outer in entered if isinstance(outer, Loop)]
     choosing = {part.variable for part in walk(element.array) if isinstance(part, Local)}
     is_repeated = any(outer.at < loop.at and not _counts_any(outer, choosing) for outer in loops)
     if is_repeated or any(writes([loop], variable) for variable in choosing):
         return None
-    may_skip = any(isinstance(node, Continue) for node in walk(loop.body)) and not writes([loop.body], counter)
+    skips = (test for test, jump in _list_jumps(loop.body) if isinstance(jump, Continue))
+    may_skip = not (all(_is_bound(body, loop, test) for test in skips) or writes([loop.body], counter))
     branch = loop.body.at if may_skip else None
     for choice in (inner for inner in entered if isinstance(inner, If) and inner.at > loop.at):
-        if _bounds_counter(body, loop, choice.condition, counter):
+        if _is_bound(body, loop, choice.condition):
             branch = None
         elif not writes([choice], counter):  # which would leave no gap
             branch = branch or choice.at
@@ -85,19 +91,68 @@ def find_open_loop(body: Statement, entered: Sequence[Loop | If], element: Eleme
     return OpenLoop(loop.at, counter.name, branch, " && ".join(bounds)) if all(bounds) else None
 
 
-def find_counting_loop(entered: Sequence[Loop | If], counter: Variable) -> Loop | None:
-    """Find the innermost loop that changes a variable, if it only counts with it."""
-    loops = [outer for outer in entered if isinstance(outer, Loop) and writes([outer], counter)]
-    return loops[-1] if loops and all(_is_step(node) for node in walk(loops[-1]) if _assigns(node, counter)) else None
+def list_moving_loops(body: Statement, entered: Sequence[Loop | If], element: Element) -> list[Loop]:
+    """List the loops that change the index of an element. An index that elements of the input choose has none."""
+    if reads_elements(body, element.index):
+        return []
+    variables = {node.variable for node in walk(element.index) if isinstance(node, Local)}
+    loops = [outer for outer in entered if isinstance(outer, Loop)]
+    moving = set[int]()
+    for variable in variables:
+        writing = [loop for loop in loops if writes([loop], variable)]
+        moving.update(loop.at for loop in writing if loop is writing[-1] or not _restarts(loop, variable))
+    return [loop for loop in loops if loop.at in moving]
 
 
-def list_input_bounds(body: Statement, loop: Loop, entered: Sequence[Loop | If], counter: Variable) -> list[Expression]:
+def _restarts(loop: Loop, variable: Variable) -> bool:
+    """Whether each round gives a variable a new start, as for the counter of an inner loop."""
+    values = (node.value for node in walk(loop) if isinstance(node, Assign) and _is_variable(node.place, variable))
+    return any(not any(_is_variable(part, variable) for part in walk(value)) for value in values)
+
+
+def _is_variable(node: Typed, variable: Variable) -> bool:
+    return isinstance(node, Local) and node.variable is variable
+
+
+def list_input_bounds(body: Statement, loop: Loop, entered: Sequence[Loop | If]) -> list[Expression]:
     """List the conditions by which the input ends a loop, or the rounds in which it reaches a statement."""
-    choices = (node for node in walk(loop.body) if isinstance(node, If))
-    exits = [one.condition for one in choices if any(isinstance(node, Break | Return) for node in walk(one))]
-    ends = [condition for condition in (loop.condition, *exits) if condition and _reads_input(body, condition)]
-    around = (inner.condition for inner in entered if isinstance(inner, If) and inner.at > loop.at)
-    return ends + [condition for condition in around if _bounds_counter(body, loop, condition, counter)]
+    jumps = list(_list_jumps(loop.body))
+    ends = [
+        None if find_rounds(body, loop) else loop.condition,
+        *(test for test, jump in jumps if not isinstance(jump, Continue)),
+    ]
+    tests = [test for test, jump in jumps if isinstance(jump, Continue)]
+    tests += (inner.condition for inner in entered if isinstance(inner, If) and inner.at > loop.at)
+    return [
+        *(end for end in ends if end and _reads_input(body, end)),
+        *(one for one in tests if _is_bound(body, loop, one)),
+    ]
+
+
+def find_rounds(body: Statement, loop: Loop) -> tuple[Variable, range] | None:
+    """Find the counter of a loop such as `for (i = 0; i < 4; i++)`, and its values."""
+    blocks = (node.statements for node in walk(body) if isinstance(node, Block))
+    before = next((one for block in blocks for one, then in pairwise(block) if then is loop), None)
+    match before, loop.condition, loop.step:
+        case (
+            Evaluate(expression=Assign(place=Local(variable=counter), value=Constant(value=int(start)))),
+            Compare(op="<" | "<=" as op, left=left, right=right),
+            CompoundAssign(op="+", place=Local(variable=stepped), value=Constant(value=1)),
+        ) if to_variable(left) is counter is stepped and (end := to_constant(right)) is not None:
+            return None if writes([loop.body], counter) else (counter, range(start, end + (op == "<=")))
+    return None
+
+
+def _list_jumps(
+    node: Typed, test: Expression | None = None, *, is_inner: bool = False
+) -> Iterator[tuple[Expression, Typed]]:
+    """List the jumps out of a round, each with the innermost condition around it. `return 0` drops the record."""
+    is_own = isinstance(node, Break | Continue) and not is_inner
+    if test and (is_own or (isinstance(node, Return) and not (node.value and to_constant(node.value) == 0))):
+        yield test, node
+    for child in children(node):
+        inner_test = node.condition if isinstance(node, If) else test
+        yield from _list_jumps(child, inner_test, is_inner=is_inner or isinstance(node, Loop))
 
 
 def _resizes_around(loop: Loop, element: Element) -> bool:
@@ -134,42 +189,44 @@ def _counts_any(loop: Loop, variables: set[Variable]) -> bool:
     return any(loop.step and writes([loop.step], variable) for variable in variables)
 
 
-def _bounds_counter(body: Statement, loop: Loop, condition: Expression, counter: Variable) -> bool:
-    """Whether a condition compares the counter with a number of the input that is the same in each round."""
-    tests = (node for node in walk(condition) if isinstance(node, Compare) and node.op not in ("==", "!="))
-    pairs = (pair for test in tests for pair in ((test.left, test.right), (test.right, test.left)))
-    for bound in (other for one, other in pairs if to_variable(one) is counter):
-        changes = any(isinstance(node, Local) and writes([loop], node.variable) for node in walk(bound))
-        if not changes and _reads_input(body, bound):
+def _is_bound(body: Statement, loop: Loop, condition: Expression) -> bool:
+    """Whether a condition orders what a loop counts and a number of the input that is no element."""
+    for test in (node for node in walk(condition) if isinstance(node, Compare) and node.op not in ("==", "!=")):
+        counts = any(isinstance(node, Local) and writes([loop], node.variable) for node in walk(test))
+        if counts and _reads_input(body, test) and not reads_elements(body, test):
             return True
     return False
 
 
-def _assigns(node: Typed, variable: Variable) -> bool:
-    return (
-        isinstance(node, Assign | CompoundAssign) and isinstance(node.place, Local) and node.place.variable is variable
-    )
+def _reads_input(body: Statement, value: Typed) -> bool:
+    return not all(isinstance(root(place), Local) for place in list_sources(body, value))
 
 
-def _is_step(node: Typed) -> bool:
-    """Whether an assignment adds or subtracts a constant, as `i++` and `i = i + 2` do."""
-    match node:
-        case CompoundAssign(op="+" | "-", value=Constant()):
-            return True
-        case Assign(place=Local(variable=counter), value=Arithmetic(op="+" | "-", left=left, right=Constant())):
-            return to_variable(left) is counter
-    return False
+def reads_elements(body: Statement, value: Typed) -> bool:
+    """Whether a value comes from an element of the input. The length of an inner list is none."""
+    places = (place for place in list_sources(body, value) if is_of_input(place) and not _is_count(place))
+    return any(isinstance(part, Element) for place in places for part in list_around(place))
 
 
-def _reads_input(body: Statement, value: Typed, followed: frozenset[Variable] = frozenset()) -> bool:
-    """Whether a value reads a record, or a variable that is assigned such a value."""
-    places = [root(node.place) for node in walk(value) if isinstance(node, Read)]
-    if not all(isinstance(place, Local) for place in places):
-        return True
-    variables = {place.variable for place in places if isinstance(place, Local)} - followed
-    assignments = (node for node in walk(body) if isinstance(node, Assign | Declare))
-    given = (node for node in assignments if any(writes([node], variable) for variable in variables))
-    return any(_reads_input(body, node, followed | variables) for node in given)
+def _is_count(place: Place) -> bool:
+    return isinstance(place, FieldOf) and place.name.endswith("_count")
+
+
+def list_sources(body: Statement, value: Typed) -> list[Place]:
+    """List the places that a value reads, also by way of variables."""
+    assignments = [node for node in walk(body) if isinstance(node, Assign | CompoundAssign)]
+    values, places, followed = [value], list[Place](), set[Variable]()
+    for given in values:  # grows while it is walked
+        for place in (node.place for node in walk(given) if isinstance(node, Read | CompoundAssign)):
+            places.append(place)
+            if isinstance(base := root(place), Local) and base.variable not in followed:
+                followed.add(base.variable)
+                values += (
+                    one.value
+                    for one in assignments
+                    if isinstance(to := root(one.place), Local) and to.variable is base.variable
+                )
+    return places
 
 
 def to_variable(value: Expression) -> Variable | None:

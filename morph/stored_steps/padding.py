@@ -25,13 +25,16 @@ from itertools import groupby
 
 import ecode
 from ecode import Mode, Program
+from ecode.passes.written_fields import field_path
 from ecode.syntax.lexer import Lexeme, Lexer
+from ecode.typed import Assign, Element, walk
+from ecode.typed.walking import is_null_number, is_of_output
 from ecode.types import INT32, STRING, Array, Field, Pointer, Record, without_pointers
 from morph.effects import parameter_type
 from morph.places import member
 from morph.refusals import LACKS_ELEMENTS, TRAP, remark
 from morph.stored_steps.fillings import Filling, Site, find_fillings
-from morph.twins import with_marked_elements
+from morph.twins import list_fixed_arrays, with_marked_elements
 from morph.units import Path, record_to_fields
 
 _COUNTER = "i1000"
@@ -42,8 +45,14 @@ type _Edit = tuple[int, int, str]
 
 
 def list_padded(program: Program) -> frozenset[Path]:
-    """List the fixed arrays in which a program, mended or not, gives some elements no value."""
-    return frozenset(find_fillings(program))
+    """List the fixed arrays in which a program, mended or not, gives some elements no value, or `NULL`."""
+    arrays = list_fixed_arrays(parameter_type(program, Mode.OUT)) if "NULL" in program.source else {}
+    assignments = (node for node in walk(program.checked.body) if arrays and isinstance(node, Assign))
+    nulled = (
+        node.place for node in assignments if any(is_null_number(part, program.source) for part in walk(node.value))
+    )
+    paths = {field_path(place) for place in nulled if is_of_output(place) and isinstance(place, Element)}
+    return frozenset({*find_fillings(program), *(paths & arrays.keys())})
 
 
 @lru_cache(maxsize=1 << 9)

@@ -13,11 +13,13 @@ another use of an array may need its zeros. Such a zero looks like a value, so t
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import cache
 from typing import NamedTuple
 
 from ecode import Program
 from ecode.analysis.slices import find_output_path
+from ecode.passes.count_loops import writes
 from ecode.typed import (
     AddressOf,
     Assign,
@@ -33,16 +35,24 @@ from ecode.typed import (
     Typed,
     children,
     place_text,
+    static_path,
     walk,
 )
-from ecode.typed.walking import innermost_field
+from ecode.typed.walking import innermost_field, is_of_output
 from ecode.types import CHAR, STRING, Array, Pointer
 from morph.analysis.indexes import find_indexes
 from morph.analysis.place_slots import list_around
-from morph.handwritten import GENERATED_VARIABLE
 from morph.refusals import LACKS_ELEMENTS, list_refusals
 from morph.stored_steps.fillings import find_fillings
-from morph.stored_steps.open_loops import find_counting_loop, list_input_bounds, to_constant, to_variable, unconverted
+from morph.stored_steps.open_loops import (
+    find_rounds,
+    list_input_bounds,
+    list_moving_loops,
+    list_sources,
+    reads_elements,
+    to_constant,
+    to_variable,
+)
 from morph.stored_steps.padding import pad_with_nulls
 from morph.units import Path, overlaps
 
@@ -52,6 +62,7 @@ class _Write(NamedTuple):
 
     element: Element
     entered: tuple[Loop | If, ...]
+    is_constant: bool
 
 
 class _Axis(NamedTuple):
@@ -67,14 +78,13 @@ def find_zeros(program: Program) -> Iterator[Path]:
     axes: dict[_Axis, list[_Write]] = defaultdict(list)
     for axis, write in _list_writes(program, body, ()):
         axes[axis].append(write)
-    axes = {axis: own for axis, own in axes.items() if not all(map(_is_generated, own))}
-    if not axes:
-        return
-    indexes = find_indexes(body, max(axis.length for axis in axes))
-    wholes = list(_list_wholes(body))
-    partial = (axis.path for axis, own in axes.items() if _may_leave_out(body, axis, own, indexes))
-    for path in dict.fromkeys(partial):
-        if not (any(path[: len(whole)] == whole for whole in wholes) or _is_mended(program, path)):
+    wholes, found = list(_list_wholes(body)) if axes else [], set[Path]()
+    indexes = cache(lambda: find_indexes(body, max(axis.length for axis in axes)))
+    for axis, own in axes.items():
+        path = axis.path
+        is_settled = path in found or any(path[: len(whole)] == whole for whole in wholes) or _is_mended(program, path)
+        if not is_settled and _may_leave_out(body, axis, own, indexes):
+            found.add(path)
             yield path
 
 
@@ -82,15 +92,16 @@ def _list_writes(program: Program, node: Typed, entered: tuple[Loop | If, ...]) 
     if isinstance(node, Assign | CopyRecord):
         for part in list_around(node.place):
             if isinstance(part, Element) and (axis := _find_axis(program, part)):
-                yield axis, _Write(part, entered)
+                yield (
+                    axis,
+                    _Write(
+                        part,
+                        entered,
+                        isinstance(node, Assign) and not any(isinstance(one, Read) for one in walk(node.value)),
+                    ),
+                )
     for child in children(node):
         yield from _list_writes(program, child, (*entered, node) if isinstance(node, Loop | If) else entered)
-
-
-def _is_generated(write: _Write) -> bool:
-    """A generated loop fills its array, or is mended. Following its rounds would only cost time."""
-    counter = to_variable(write.element.index)
-    return counter is not None and GENERATED_VARIABLE.fullmatch(counter.name) is not None
 
 
 def _find_axis(program: Program, element: Element) -> _Axis | None:
@@ -114,27 +125,37 @@ def _list_wholes(body: Statement) -> Iterator[Path]:
                 yield path
 
 
-def _may_leave_out(body: Statement, axis: _Axis, own: Sequence[_Write], indexes: Mapping[int, set[int | None]]) -> bool:
+def _may_leave_out(
+    body: Statement, axis: _Axis, own: Sequence[_Write], find: Callable[[], Mapping[int, set[int | None]]]
+) -> bool:
     """Whether the writes along an axis may reach too few elements, and the record does not say how many."""
-    reached: set[int | None] = set()
-    for write in own:
-        if bounds := _list_bounds(body, axis, write):
-            if _stores_any(body, bounds):
-                return False
-        else:
-            reached |= indexes.get(id(write.element), {None})
+    loops = [list_moving_loops(body, write.entered, write.element) for write in own]
+    bounds = [_list_bounds(body, axis, write, moving) for write, moving in zip(own, loops, strict=True)]
+    bounded = {loop.at for moving, ends in zip(loops, bounds, strict=True) if ends for loop in moving}
+    for write, moving, ends in zip(own, loops, bounds, strict=True):
+        is_padding = write.is_constant and moving and bounded - {loop.at for loop in moving}
+        if is_padding or (_stores_any(body, ends) if ends else _passes_all(body, axis, write, moving)):
+            return False
+    others = (write for write, ends in zip(own, bounds, strict=True) if not ends)
+    reached = {index for write in others for index in find().get(id(write.element), {None})}
     return None not in reached and not reached >= set(range(axis.length))
 
 
-def _list_bounds(body: Statement, axis: _Axis, write: _Write) -> list[Typed]:
+def _list_bounds(body: Statement, axis: _Axis, write: _Write, loops: Sequence[Loop]) -> list[Typed]:
     """List the conditions by which the input ends the elements that a write reaches."""
-    counter = to_variable(write.element.index)
-    loop = find_counting_loop(write.entered, counter) if counter else None
-    if counter is None or loop is None:
-        return []
-    both = [one.condition for one in write.entered if isinstance(one, If) and _fills_in_both(one, axis.path)]
-    bounds = list_input_bounds(body, loop, write.entered, counter)
-    return [one for one in bounds if not (any(one is other for other in both) or _runs_to_end(loop, one, axis.length))]
+    both = {id(one.condition) for one in write.entered if isinstance(one, If) and _fills_in_both(one, axis.path)}
+    return [
+        bound
+        for loop in loops
+        for bound in list_input_bounds(body, loop, write.entered)
+        if id(bound) not in both and not (bound is loop.condition and _runs_to_end(loop, write, axis))
+    ]
+
+
+def _passes_all(body: Statement, axis: _Axis, write: _Write, loops: Sequence[Loop]) -> bool:
+    """Whether a plain loop passes each index, so that its rounds need not be followed."""
+    counter, rounds = (loops and find_rounds(body, loops[-1])) or (None, range(0))
+    return counter is to_variable(write.element.index) and 0 in rounds and axis.length - 1 in rounds
 
 
 def _fills_in_both(choice: If, path: Path) -> bool:
@@ -145,24 +166,27 @@ def _fills_in_both(choice: If, path: Path) -> bool:
     return fills(choice.then) and fills(choice.otherwise)
 
 
-def _runs_to_end(loop: Loop, condition: Typed, length: int) -> bool:
-    """Whether a loop fills the rest of an array, as `for (i = new.n; i < 4; i++)` does."""
-    match condition:
-        case Compare(op="<" | "<=" as op, left=left, right=right) if condition is loop.condition and to_variable(left):
+def _runs_to_end(loop: Loop, write: _Write, axis: _Axis) -> bool:
+    """Whether a loop counts an index up to the end of its array, as `for (i = new.n; i < 4; i++)` does."""
+    counter = to_variable(write.element.index)
+    match loop.condition:
+        case Compare(op="<" | "<=" as op, left=left, right=right) if counter and to_variable(left) is counter:
             end = to_constant(right)
-            return end is not None and end + (op == "<=") >= length
+            return end is not None and end + (op == "<=") >= axis.length and not writes([loop.body], counter)
     return False
 
 
 def _stores_any(body: Statement, bounds: Sequence[Typed]) -> bool:
-    """Whether a field of the output has a bound, as the count beside a buffer does."""
-    places = [node.place for bound in bounds for node in walk(bound) if isinstance(node, Read)]
-    if any(find_output_path(place) for place in places):
+    """Whether a field of the output tells a bound, as the count beside a buffer does."""
+    places = [place for bound in bounds for place in list_sources(body, bound)]
+    if any(map(find_output_path, places)):
         return True
     fields = (node for node in walk(body) if isinstance(node, Assign) and isinstance(node.place, FieldOf))
-    values = (unconverted(node.value) for node in fields if find_output_path(node.place) and not node.resizes)
-    stored = {place_text(value.place) for value in values if isinstance(value, Read)}
-    return any(isinstance(place, FieldOf) and place_text(place) in stored for place in places)
+    values = (
+        node.value for node in fields if static_path(node.place) and is_of_output(node.place) and not node.resizes
+    )
+    stored = (place for value in values if not reads_elements(body, value) for place in list_sources(body, value))
+    return not set(map(place_text, places)).isdisjoint(map(place_text, stored))
 
 
 def _is_mended(program: Program, path: Path) -> bool:

@@ -461,6 +461,7 @@ def test_a_program_may_limit_a_float_after_it_has_overflowed(folder, own):
         ("uint16", "uint16", "old.x = (new.a << 14) | (new.b >> 1);", 16387),
         ("int32", "int32", "int v[1]; int *p = v; *p++ += new.a; old.x = v[0];", 5),
         ("int32", "int32", "old.x = new.a; old.x -= old.x++;", 1),
+        ("uint8", "int32", "old.x = 128; old.x = (old.x << 1) ^ 0x107;", 7),
         ("int32", "int32", "int v[1]; int i; v[i++] += new.a + i; old.x = v[0];", 5),
         ("float64", "float64", "double v[1]; int i; v[0] = 2; v[i++] *= new.a + i; old.x = v[0];", 10),
     ],

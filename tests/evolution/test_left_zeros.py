@@ -31,6 +31,9 @@ def evolve(type_, code, **options):
         (GRID, f"{EACH} for (j = 0; j < 2; j++) old.a[i][j] = new.v[i];", [[5, 5], [0, 0]]),
         (GRID, "for (i = 0; i < 2; i++) old.a[i][0] = 7;", [[7, 0], [7, 0]]),
         (ROW, f"{EACH} old.a[i] = new.v[i]; old.a[2] = 9;", [5, 0, 9]),
+        (GRID, f"{EACH} old.a[i / 2][i % 2] = new.v[i];", [[5, 0], [0, 0]]),
+        (ROW, f"{EACH} old.a[j++] = new.v[i];", [5, 0, 0]),
+        (ROW, f"{EACH} old.a[new.v_count - i] = new.v[i];", [0, 5, 0]),
         (ROW, f"{EACH} j = old.a[i] = new.v[i];", [5, 0, 0]),
         (ROW, f"{EACH} old.a[i] = new.v[i], j++;", [5, 0, 0]),
         (ROW, "for (i = 0; i < 2; i++) (old.a[i]) = 7;", [7, 7, 0]),
@@ -75,8 +78,16 @@ def test_a_loop_that_makes_the_structure_around_its_array_is_doubted():
         (ROW, f"{EACH} old.a[i] = new.v[i]; for (i = new.v_count; i < 3; i++) old.a[i] = -1;", [5, -1, -1]),
         (ROW, f"old.a[0] = old.a[1] = old.a[2] = 1; {EACH} old.a[i] = new.v[i];", [5, 1, 1]),
         (ROW, "old.a[new.id] = 1;", [0, 1, 0]),
+        (ROW, f"{EACH} for (j = 2; j >= 0; j--) old.a[j] = new.v[i];", [5, 5, 5]),
+        (GRID, "for (i = new.id; i > 0; i--) j++; for (i = 0; i < 4; i++) old.a[i / 2][i % 2] = j;", [[1, 1], [1, 1]]),
+        (ROW, f"{EACH} old.a[i] = new.v[i]; for (i = 2; i >= new.v_count; i--) old.a[i] = -1;", [5, -1, -1]),
+        (GRID, f"{EACH} for (j = 0; j < 2; j++) old.a[i][j] = 7; old.id = i;", [[7, 7], [0, 0]]),
+        (ROW, "for (i = 0; i < 3; i++) old.a[i] = i < new.v_count ? new.v[i] : NULL;", [5, None, None]),
+        (ROW, f"for (i = 0; i < 3; i++) old.a[i] = NULL; {EACH} old.a[j++] = new.v[i];", [5, None, None]),
+        (ROW, "for (i = 0; i < 3; i++) { if (i >= new.v_count) continue; old.a[i] = new.v[i]; }", [5, None, None]),
+        (ROW, "for (i = 0; i < new.v_count; i = 1 + i) old.a[i] = new.v[i];", [5, None, None]),
+        (ROW, "for (j = 0; j < 3; j++) { " + EACH + " if (new.v[i] > j) break; old.a[j] = i; }", [0, 0, 0]),
     ],
-    ids=["diagonal", "sums", "both branches", "stored count", "rest", "constants", "chosen"],
 )
 def test_a_step_that_means_its_zeros_or_leaves_none_is_silent(type_, code, expected, caplog):
     put(evolve(type_, code), {"id": 1, "v": [5]})

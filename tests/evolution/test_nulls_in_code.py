@@ -249,3 +249,9 @@ def test_a_field_that_a_transform_never_writes_is_null_in_both_engines(tmp_path)
     for child in children:
         with child.subscribe(start="earliest") as subscription:
             assert [event.values for event in subscription.events()] == [{**ROWS[1], "id": 1}]
+
+
+def test_the_target_of_a_pointer_to_a_byte_is_no_character(tmp_path):
+    with pbio.open_writer(tmp_path / "1.ffs", {"m": {"id": "int32", "b": "*int8"}}) as writer:
+        writer.write([{"id": 1, "b": None}, {"id": 2, "b": 0}])
+    assert ids(tmp_path, filter="{ return *input.b == NULL; }") == [1]

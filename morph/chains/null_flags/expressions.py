@@ -292,7 +292,11 @@ class FlagWriter:
 def _is_character(place: Place) -> bool:
     """Beside a character, `NULL` is the zero that ends a text."""
     is_byte = isinstance(place.type, Basic) and place.type != STRING and place.type.size == 1
-    return place.type == CHAR or (is_byte and innermost_field(place) is None)
+    return place.type == CHAR or (is_byte and innermost_field(place) is None and not _is_behind_field(place))
+
+
+def _is_behind_field(place: Place) -> bool:
+    return isinstance(place, Target) and isinstance(place.pointer, Read) and bool(innermost_field(place.pointer.place))
 
 
 def _list_operands(node: Expression) -> list[Expression]:

@@ -39,7 +39,9 @@ ASK_FOR_NUMBERS = "ask for the numbers: BIGINT"
 """The hint for a number of an enumeration that has no name."""
 
 READ_AS_SENT = Remedies(
-    "leave the column out, or read the record as its own version", Remedy("with {readerFormat}"), by=" "
+    "leave the column out, or read the record as its own version",
+    Remedy("with {readerFormat}, or as the type of a subscriber"),
+    by=" ",
 )
 LEAVE_OUT = Remedy("with {mode=DROPMALFORMED} such a record is left out")
 

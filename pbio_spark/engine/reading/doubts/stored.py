@@ -66,7 +66,8 @@ def _undoes_cast(graph: TransformGraph, step: Transform, path: Path, doubted: se
 
 def _spell_hint(query: ReadQuery, step: Transform, suspect: Suspect, entry: Mapping[str, object]) -> str:
     if not query.plan.wording.has_options:  # a subscriber or a deserialiser, which takes no entries
-        own = f"give the events' own version, {query.label(step.source)} or {query.label(step.target)}, as the type"
+        versions = dict.fromkeys(query.label(form.id.hex()) for form in query.formats)
+        own = f"give the events' own version, {' or '.join(versions)}, as the type"
         return f"{own}; or, if the step is right, open the space with strict=False, or set PBIO_STRICT=false"
     advice = suspect.hint if suspect.correction is None else suspect.correction.hint
     how = "which has that line" if suspect.correction else "with that correction"

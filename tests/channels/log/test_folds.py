@@ -307,17 +307,26 @@ def test_publishers_subscribers_and_vacuums_at_once(space: ChannelSpace) -> None
 
         return Thread(target=run)
 
+    def submit(own: ChannelSpace, producer: str, n: int) -> None:
+        """A vacuum may fold the commit that won a race before the loser reads it. The hint says to try again."""
+        try:
+            own.channel("counts").submit({"n": n}, producer=producer, sequence=n)
+        except PbioError as error:
+            if error.code != "PBIO_OUTCOME_UNKNOWN" or "its file is gone" not in error.reason:
+                raise
+            submit(own, producer, n)
+
     def write(producer: str) -> None:
         own, chance = again(space), random.Random(producer)
         for n in range(60):
-            own.channel("counts").submit({"n": n}, producer=producer, sequence=n)
+            submit(own, producer, n)
             if chance.random() < 0.1:
                 own = again(space)
 
     def read() -> None:
         own = again(space).channel("counts").subscribe(start="earliest")
         seen: list[tuple[str | None, int]] = []
-        while len(seen) < 180:
+        while len(seen) < 180 and not failures:
             seen += [(event.producer, event.values["n"]) for event in own.events(timeout=0.01)]
         for producer in "abc":
             assert [n for who, n in seen if who == producer] == list(range(60))

@@ -198,7 +198,7 @@ class ScaleFollower(ABC):
         return join("*", term, Term(str(factor)), None)
 
     def _fits(self, amount: Amount, wanted: Amount) -> bool:
-        is_chosen = any(self._has_times or _is_power(factor, 10) for factor in amount.factors)
+        is_chosen = any(self._has_times or is_power(factor, 10) for factor in amount.factors)
         return wanted.scale in list_scales(amount) or (is_chosen and not (amount.is_stated and wanted.is_stated))
 
     def _unify(self, amounts: Sequence[Amount]) -> tuple[list[Term], Amount]:
@@ -241,7 +241,7 @@ class ScaleFollower(ABC):
             return None
         value = Fraction(amount.term.text)
         is_meant = self.has_corrected or (value.denominator > 1 and not model.factors)
-        is_rescaled = any(_is_power(factor, 10) for factor in model.factors)
+        is_rescaled = any(is_power(factor, 10) for factor in model.factors)
         return value * scale if is_meant and not is_rescaled and (value * scale).denominator == 1 else None
 
     def _lacks_scale(self, constant: Amount, model: Amount) -> bool:
@@ -374,8 +374,8 @@ def is_scaled(notes: Notes) -> bool:
 
 
 def _converts_times(factor: Fraction) -> bool:
-    return any(_is_power(max(factor, 1 / factor) / seconds, 1000) for seconds in (1, 60, 3600, 86400))
+    return any(is_power(max(factor, 1 / factor) / seconds, 1000) for seconds in (1, 60, 3600, 86400))
 
 
-def _is_power(number: Fraction, base: int) -> bool:
+def is_power(number: Fraction, base: int) -> bool:
     return bool(Fraction(base) ** round(math.log(number, base)) == number)

@@ -2,8 +2,8 @@
 
 A program sees 1.50 as 150, so a product of two such numbers has four decimals. The scales are followed as in an
 expression (`morph.shortform.scales`), with three differences. Every cast is an order. A whole constant is a stored
-number in a comparison, beside a time, and in a step that has shipped. And beside a time, a number without a unit may
-count anything.
+number beside a time or a cast, and where it rounds a quotient. And beside a time, a number without a unit may count
+anything.
 
 >>> from ecode.types import FLOAT64, INT64, Notes, record
 >>> from morph.transforms import compile_transform
@@ -33,9 +33,18 @@ from morph.shortform.exact import COMPARISONS
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.factors import units_to_scale
 from morph.shortform.numbers import count_decimals
-from morph.shortform.scales import KEEPING, PER_SECOND, Amount, ScaleFollower, is_scaled, list_roundings, list_scales
+from morph.shortform.scales import (
+    KEEPING,
+    PER_SECOND,
+    Amount,
+    ScaleFollower,
+    is_power,
+    is_scaled,
+    list_roundings,
+    list_scales,
+)
 from morph.shortform.terms import RANKS, Term, join
-from morph.suspects.lines import Assignment, ProgramText, ValueMistake, apply_corrections, walk_syntax
+from morph.suspects.lines import Assignment, Correction, ProgramText, ValueMistake, apply_corrections, walk_syntax
 from morph.suspects.other_units import is_float
 from morph.suspects.program_flow import HeldValue, ProgramFlow
 from morph.suspects.quantities import is_temperature
@@ -71,14 +80,15 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         ProgramFlow.__init__(self, text)
         self._mistakes: dict[tuple[int, Path], ValueMistake] = {}
         self._kept = kept
-        self._parameters = {".".join(place) for place, own in self.list_fields(Mode.PARAM).items() if is_float(own)}
-        """Those that are floats, and so hardly stored numbers."""
+        self._parameters = {} if has_times else self.list_fields(Mode.PARAM)
         self._has_cast = False
         """Whether the current value has cast a stored number. A plain number that is added to it is then one too."""
         self._operator = "="
         """That by which a constant meets another amount."""
         self._stored_numbers = {one for node in walk_syntax(text.body) for one in list_roundings(node)}
-        """The whole constants that round a quotient, or that a decimal has been compared with."""
+        """The whole constants that round a quotient, or that the cast of a decimal has been compared with."""
+        self._comparisons: dict[int, Correction] = {}
+        """The corrections of comparisons, by their offsets."""
         self._unrounded: dict[HeldValue[Amount], HeldValue[Amount]] = {}
         """For each write that comes from a float which is not rounded, the write that may cut off its fraction."""
 
@@ -124,10 +134,11 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         for result in _list_results(node.value):
             amount = self.follow(result)
             if (meant := self._scale_constant(amount, wanted)) is not amount:
-                edit = self.text.correct(result, meant.term.text, result)
-                edits.append(edit._replace(start=edit.start - whole.start))
+                edits.append(self.text.correct(result, meant.term.text, result))
         if edits:
             reason = f"the constant {edits[0].written} counts as a stored number, and {'.'.join(path)!r} stores 1 as "
+            edits += (self._comparisons[part.at] for part in walk_syntax(node.value) if part.at in self._comparisons)
+            edits = [edit._replace(start=edit.start - whole.start) for edit in edits]
             correction = whole._replace(meant=apply_corrections(whole.written, edits))
             self._mistakes[node.at, ()] = ValueMistake(node.at, path, f"{reason}{wanted.scale}", correction, _CAST)
 
@@ -250,6 +261,13 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
                 was_corrected, amount = self.has_corrected, super().follow(node)
                 self.has_corrected = was_corrected
                 return replace(amount, term=self.text.quote(node), is_open=amount.scale is None)
+            case syntax.Binary() if node.op in COMPARISONS:
+                was_corrected, self.has_corrected = self.has_corrected, False
+                amount = super().follow(node)
+                if self.has_corrected:
+                    self._comparisons[node.at] = self.text.correct(node, amount.term.text, node)
+                self.has_corrected |= was_corrected
+                return amount
             case syntax.Call(function=syntax.Name(name=name)) if name not in (*KEEPING, "sqrt"):
                 return Amount(self.text.quote(node), is_open=True)
         return super().follow(node)
@@ -274,6 +292,8 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         match node:
             case syntax.NumberLiteral():
                 return self.measure(replace(term, low=node.value, high=node.value))
+            case syntax.Name(name=name) if name in self.text.constants:
+                return replace(self.follow(self.text.constants[name]), term=term)
             case syntax.Assign():
                 return self._join(self.assign(node), term)
             case syntax.Increment():
@@ -286,6 +306,8 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         amount = self._join(writes := self.find_writes(place), term)
         if place in self._kept and not (writes and (amount.scale or amount.is_open)):
             return replace(self._kept[place], term=term)
+        if place in self._parameters and not writes:
+            return self._measure_field(self._parameters[place], term.text)
         return amount
 
     @override
@@ -322,18 +344,12 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         is_beside_cast = self._has_cast and (left.is_open or right.is_open) and not (left.is_stored or right.is_stored)
         if op in ("+", "-") and is_beside_cast:
             return Amount(join(op, left.term, right.term, None), is_open=True)
-        if op in COMPARISONS and not self._has_times:
-            left, right = map(self._measure_parameter, (left, right))
-            if is_beside_cast:
-                self._stored_numbers.update(factor for one in (left, right) if one.constant for factor in one.factors)
+        if op in COMPARISONS and is_beside_cast:
+            self._stored_numbers.update(factor for one in (left, right) if one.constant for factor in one.factors)
         self._operator = op
         amount = super()._apply(op, left, right)
         self._operator = "="
         return amount
-
-    def _measure_parameter(self, amount: Amount) -> Amount:
-        is_given = amount.is_open and amount.term.text in self._parameters
-        return Amount(amount.term, Fraction(1), is_stated=True) if is_given else amount
 
     @override
     def _call(self, name: str, arguments: Sequence[Amount]) -> Amount:
@@ -369,23 +385,21 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
             amount.constant and len(amount.factors) == 1 and _NUMBER.fullmatch(amount.term.text)
         ):
             return None
-        if (
-            not model.is_stored
-            or model.scale in (None, 1)
-            or any(f.denominator > 1 or not f % 5 for f in model.factors)
-        ):
+        is_rescaled = any(is_power(own / (model.scale or 1), 10) for own in list_scales(model) - {model.scale})
+        if not model.is_stored or model.scale in (None, 1) or is_rescaled:
             return None
         (size,) = amount.factors
-        stored = size * (model.scale or 1) * (-1 if amount.term.text.startswith("-") else 1)
+        stored = size * (model.scale or 1) * (-1 if self._is_negative(amount.term.text) else 1)
         if self._operator in COMPARISONS:
-            if size.denominator > 1 or "." in amount.constant:
-                return stored
-            self._stored_numbers.add(size)
-            return None
+            return stored
         rounds = size == Fraction(1, 2) and not self._is_sum_of_inputs(model.term)
         if self._operator != "=" and (rounds or any(map(is_temperature, model.units))):
             return None  # it rounds, or is an offset
-        return None if size.denominator == 1 and size in self._stored_numbers else stored
+        is_behind_division = 1 / (2 * size) in model.factors  # as the 1 of `price / 2 + 1`, which rounds nothing
+        return None if size.denominator == 1 and size in self._stored_numbers and not is_behind_division else stored
+
+    def _is_negative(self, constant: str) -> bool:
+        return constant.startswith("-") != isinstance(self.text.constants.get(constant.lstrip("-")), syntax.Unary)
 
     def _is_sum_of_inputs(self, term: Term) -> bool:
         """Whether a term only adds fields, and so has no fraction of a stored number."""
@@ -413,7 +427,11 @@ def _list_results(node: syntax.Node) -> list[syntax.Expression]:
         case syntax.Conditionals():
             results = (*(result for _, result in node.alternatives), node.otherwise)
             return [one for result in results for one in _list_results(result)]
-        case syntax.NumberLiteral() | syntax.Unary(op="-", operand=syntax.NumberLiteral()):
+        case (
+            syntax.NumberLiteral()
+            | syntax.Name()
+            | syntax.Unary(op="-", operand=syntax.NumberLiteral() | syntax.Name())
+        ):
             return [node]
     return []
 

@@ -64,10 +64,18 @@ WRONG = [
     (of_unit("km"), "old.x = new.m + new.km;", 2.5),
     (MONEY, "if (new.n < 0) old.x = new.price; else old.x = 9.99;", Decimal("9.99")),
     (MONEY, "old.x = new.rate * 100;", Decimal("19.99")),
+    (MONEY, "old.x = new.price > 100 ? 100 : new.price;", Decimal("1.5")),
     (of_unit("degF"), "old.x = (new.low + new.high) / 2;", 212),
 ]
 MORE_WRONG = [
     (MONEY, "old.x = new.price + 1;", Decimal("2.5")),
+    (MONEY, "old.x = new.price; if (old.x > 100) old.x = 0;", Decimal("1.5")),
+    (MONEY, "old.x = new.price * 1.25 > 100 ? 0 : new.price;", Decimal("1.5")),
+    (MONEY, "old.x = (new.price + new.weight) / 2 + 1;", Decimal("2.75")),
+    (MONEY, "old.x = new.price > 100 ? 0 : 4.99;", Decimal("4.99")),
+    (MONEY, "double tip = 1.5; old.x = new.price + tip;", Decimal(3)),
+    (MONEY, "double least = -2.5; old.x = new.price > least ? -least : least;", Decimal("2.5")),
+    (MONEY, "int cap = 100; old.x = new.price > cap ? cap : new.price;", Decimal("1.5")),
     (MONEY, "old.x = new.price; old.x -= 1;", Decimal("0.5")),
     (MONEY, "old.x = new.ok ? -0.5 : 2;", Decimal("-0.5")),
     (MONEY, "old.x = new.ok ? 5 : new.price;", Decimal(5)),
@@ -131,7 +139,10 @@ def test_evolve_refuses_a_program_and_the_line_in_the_hint_gives_what_was_meant(
         (MONEY, "old.x = new.price * new.weight; old.x /= 100;"),
         (MONEY, "old.x = new.price * new.n + (long) 500;"),
         (MONEY, "old.x = (new.fee + 50) / 100;"),
-        (MONEY, "old.x = new.price; if (new.price > 10000) old.x = 10000;"),
+        (MONEY, "old.x = new.price; if ((long) new.price > 10000) old.x = 10000;"),
+        (MONEY, "old.x = new.price; if (new.price / 100 > 100 || new.price % 100 == 50) old.x = 0;"),
+        (MONEY, "int cents = 100; old.x = new.fee / cents + new.n * cents;"),
+        (MONEY, "long least = 999999; if (new.price < least) least = new.price; old.x = least;"),
         (MONEY, "if (new.ok) old.x = new.price; else old.x = 0;"),
         (MONEY, "old.x = (long) (new.rate * 100);"),
         (MONEY, "old.x = new.rate * 100 + (new.rate < 0 ? -0.5 : 0.5);"),
@@ -140,7 +151,7 @@ def test_evolve_refuses_a_program_and_the_line_in_the_hint_gives_what_was_meant(
         (of_unit("cm"), "old.x = new.many[0] / 10;"),
         (of_unit("degF"), "old.x = (new.low + new.high) / 2 * 1.8 + 32;"),
         (MONEY, "old.x = new.price * new.rate + 0.5;"),
-        (MONEY, "old.x = new.price > 10000 ? 10000 : new.price;"),
+        (MONEY, "old.x = new.price > (long) 10000 ? (long) 10000 : new.price;"),
         (MONEY, "old.x = (long) new.n;"),
         (MONEY, "old.x = (long) (new.price + new.fee);"),
         (MONEY, "long k = 1; int i; for (i = 0; i < 2; i++) k *= 10; old.x = new.fee / k;"),
@@ -258,8 +269,16 @@ def test_a_stored_expression_that_gives_the_right_number_is_silent(tmp_path, tex
     assert read_x(tmp_path, MONEY)[0] in (Decimal("2.5"), Decimal("19.99"), Decimal("1.5"))
 
 
-@pytest.mark.parametrize("step", [{"changes": {"x": "price + 1"}}, {"ecode": "old.x = new.price + 1;"}])
-def test_a_stored_step_that_adds_a_constant_to_a_decimal_is_doubted(tmp_path, step):
+@pytest.mark.parametrize(
+    "step",
+    [
+        {"changes": {"x": "price + 1"}},
+        {"ecode": "old.x = new.price + 1;"},
+        {"changes": {"x": "price < 2 ? 2.5 : price"}},
+        {"ecode": "old.x = new.price; if (new.price < 2) old.x += 1;"},
+    ],
+)
+def test_a_stored_step_with_a_constant_beside_a_decimal_is_doubted(tmp_path, step):
     write(tmp_path / "1.ffs", pbio.evolve(older(MONEY), NEW, **{"changes": {}} | step, strict=False), ROW)
     with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE") as caught:
         read_x(tmp_path, MONEY)
@@ -292,25 +311,28 @@ def test_no_hint_scales_the_constant_that_rounds_a_quotient():
     assert "5000" not in caught.value.hint
 
 
-@pytest.mark.parametrize("test", ["price > 1.5", "price > 1.505", "fee > input.price", "price > input.n", "fee > 0.5"])
+@pytest.mark.parametrize(
+    "test", ["price > 2", "price > 1.5", "price > 1.505", "fee > input.price", "price > input.n", "fee > 0.5"]
+)
 def test_a_filter_that_compares_other_scales_is_doubted(tmp_path, test):
     write(tmp_path / "1.ffs", NEW, ROW)
     text = f"{{ return input.{test}; }}"
     with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE") as caught:
         pbio.read_arrow(tmp_path, filter=text)
     assert pbio.read_arrow(tmp_path, filter=paste(text, caught.value.hint)).num_rows == 0
-    assert pbio.read_arrow(tmp_path, filter="{ return input.price > 149; }").num_rows == 1
+    assert pbio.read_arrow(tmp_path, filter="{ return input.price > (long) 149; }").num_rows == 1
 
 
 def test_the_filters_and_the_state_of_channels_are_doubted(tmp_path):
     space = pbio.ChannelSpace.create(tmp_path / "space")
     sales = space.create_channel("sales", {"sale": {"price": MONEY}})
     text = "{ return input.price > 1.5; }"
-    limited = pbio.Modulator(filter="{ return input.price > param.limit; }", parameters={"limit": 1.5})
+    limit = "{ return input.price > param.limit; }"
+    limited = [pbio.Modulator(filter=limit, parameters={"limit": number}) for number in (1.5, 2)]
     sales.submit({"price": Decimal("1.25")}, producer="till")
     with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
         sales.subscribe(print, filter=text, start="earliest").run()
-    for modulator in (pbio.Modulator(filter=text), limited):
+    for modulator in (pbio.Modulator(filter=text), *limited):
         with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
             sales.subscribe(modulator=modulator)
     total, kept = {"type": {"total": {"x": "float64"}}}, {"state": {"sum": 0.0, "n": 0}}
@@ -345,3 +367,21 @@ def test_the_hinted_line_refuses_a_name_that_the_old_version_lacks(tmp_path):
     write(tmp_path / "1.ffs", pbio.evolve(older(old), NEW, program(paste(text, caught.value.hint))), ROW)
     with pytest.raises(pbio.PbioError, match=r"PBIO_VALUE_BEYOND_TYPE.*refuses the value in line 1"):
         read_x(tmp_path, old)
+
+
+def test_a_parameter_is_a_plain_number_unless_the_code_stores_a_decimal_in_it(tmp_path):
+    sale = {"sale": {"price": MONEY}}
+    space = pbio.ChannelSpace.create(tmp_path / "space")
+    sales = space.create_channel("sales", sale)
+    tipped = "{ output.price = input.price + param.tip; return 1; }"
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE") as caught:
+        sales.subscribe(modulator=pbio.Modulator(transform=tipped, type=sale, parameters={"tip": 1}))
+    rising = "{ if (input.price <= param.top) return 0; param.top = input.price; return 1; }"
+    for code, prices in (
+        (pbio.Modulator(transform=paste(tipped, caught.value.hint), type=sale, parameters={"tip": 1}), [3, 2, 4]),
+        (pbio.Modulator(filter=rising, parameters=space.create_parameters("best", {"top": 0}, writable=True)), [2, 3]),
+    ):
+        with sales.subscribe(modulator=code) as subscriber:
+            for price in (2, 1, 3):
+                sales.submit({"price": Decimal(price)})
+            assert [event.values["price"] for event in subscriber.events()] == prices

@@ -7,6 +7,8 @@ pointees     variables that stand for what a pointer of the output leads to
 assignments  the writes that copy or scale a whole field
 roundings    the writes that round a linear function, and the halves by which they do it
 ranges       the values that assignments to integers get before they wrap
+sources      the assignments whose values a variable may hold where it is read
+indexes      the values that each index can have
 flow         what flows into each variable and field
 dependences  what each field depends on, and which nulls empty it
 """

@@ -4,7 +4,7 @@ The program runs on the integers of its own variables. Where the input decides, 
 
 >>> import ecode
 >>> tree = ecode.compile("{ int v[9], i = 1; while (i != 7) { v[i - 1] = 0; i += 2; } }", [], None).checked
->>> list(find_indexes(tree.body, 9).values())
+>>> list(find_indexes(tree.body, 9).indexes.values())
 [{0, 2, 4}]
 """
 
@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from itertools import count
+from typing import NamedTuple
 
 from ecode.passes.count_loops import writes
 from ecode.semantics.arithmetic import compare, compute, wrap
@@ -41,6 +42,7 @@ from ecode.typed import (
     Typed,
     Variable,
     children,
+    place_text,
     pointed_variables,
     walk,
 )
@@ -52,16 +54,29 @@ type _Known = dict[Variable, int] | None
 _MOST_ROUNDS = 20_000
 
 
-def find_indexes(body: Statement, longest: int) -> Mapping[int, set[int | None]]:
-    """Return the indexes by the `id` of each `Element` that is reached. None stands for any value.
+class Reach(NamedTuple):
+    """
+    Attributes:
+        indexes: by the `id` of each `Element` that is reached. None stands for any value.
+        undecided: the `id` of each condition at which both ways were taken.
+        is_kept: whether the program may end otherwise than by `return 0`.
+    """
 
+    indexes: Mapping[int, set[int | None]]
+    undecided: set[int]
+    is_kept: bool
+
+
+def find_indexes(body: Statement, longest: int, given: Mapping[str, int] | None = None) -> Reach:
+    """
     Args:
         longest: a loop of more rounds is not followed.
+        given: values for places of the input, by their `place_text`.
     """
-    run = _Run(longest, pointed_variables(body))
+    run = _Run(longest, pointed_variables(body), given or {})
     if not any(isinstance(node, Goto) for node in walk(body)):
         run.follow(body)
-    return run.indexes
+    return Reach(run.indexes, run.undecided, run.has_returned or run.known is not None)
 
 
 def _join(*ways: _Known) -> _Known:
@@ -85,10 +100,13 @@ def _compute(op: str, left: int | None, right: int | None, type_: object) -> int
 class _Run:
     longest: int
     pointed: set[Variable]
+    given: Mapping[str, int]
     known: _Known = field(default_factory=dict)
     indexes: dict[int, set[int | None]] = field(default_factory=dict)
     broken: _Known = None
     continued: _Known = None
+    undecided: set[int] = field(default_factory=set)
+    has_returned: bool = False
     rounds: int = 0
 
     def follow(self, node: Typed | None) -> int | None:
@@ -100,6 +118,8 @@ class _Run:
                 return number
             case Read(place=Local(variable=variable)):
                 return self.known.get(variable)
+            case Read() if self.given and place_text(node.place) in self.given:
+                return _fit(self.given[place_text(node.place)], node.type)
             case Convert():
                 return _fit(self.follow(node.value), node.type)
             case Negate():
@@ -114,7 +134,7 @@ class _Run:
             case Logical():
                 return self._join_conditions(node)
             case If() | Choice():
-                return self._choose(self.follow(node.condition), node.then, node.otherwise)
+                return self._choose(self._decide(node.condition), node.then, node.otherwise)
             case Assign(place=Local(variable=variable)):
                 return self._store(variable, _fit(self.follow(node.value), node.type))
             case CompoundAssign(place=Local(variable=variable)):
@@ -127,6 +147,9 @@ class _Run:
                 self.indexes.setdefault(id(node), set()).add(self.follow(node.index))
             case Loop():
                 self._repeat(node)
+            case Return():
+                self.has_returned |= self.follow(node.value) != 0
+                self.known = None
             case Break():
                 self.broken, self.known = _join(self.broken, self.known), None
             case Continue():
@@ -136,9 +159,12 @@ class _Run:
                     self._store(node.variable, _fit(0, node.variable.type))
                 for child in children(node):
                     self.follow(child)
-                if isinstance(node, Return):
-                    self.known = None
         return None
+
+    def _decide(self, condition: Typed) -> int | None:
+        if (holds := self.follow(condition)) is None:
+            self.undecided.add(id(condition))
+        return holds
 
     def _store(self, variable: Variable, value: int | None) -> int | None:
         """Each state is a new dictionary, since branches share them."""
@@ -191,7 +217,7 @@ class _Run:
         self.broken, self.continued = outer
 
     def _test(self, loop: Loop) -> None:
-        holds = 1 if loop.condition is None else self.follow(loop.condition)
+        holds = 1 if loop.condition is None else self._decide(loop.condition)
         if not holds:
             self.broken = _join(self.broken, self.known)
         if holds == 0:

@@ -294,12 +294,14 @@ class _Checker:
         """Test that the `low` of `high << 8 | low` has no more bits than a type. Each part is kept in its turn."""
         given = _unconverted(node)
         assert isinstance(node.type, Basic)
-        if isinstance(given, Arithmetic) and given.op == "|" and _is_shifted(given):
-            left, right = (self._test_bits(part, type_, before, tests) for part in (given.left, given.right))
+        if isinstance(given, Arithmetic) and given.op in ("|", "^") and _is_shifted(given):
+            left, right = (  # the other operand of `^` may be a checksum's, whose tests are left out
+                self._test_bits(part, type_, before, tests if given.op == "|" or _is_shifted(part) else [])
+                for part in (given.left, given.right)
+            )
             return _convert(replace(given, left=left, right=right), node.type)
         kept, room = self.traps.keep(given, before), (-(2 ** (8 * type_.size - 1)), 2 ** (8 * type_.size) - 1)
-        are_bits = any(isinstance(part, Invert) or _is_shifted(cast(Expression, part)) for part in walk(given))
-        if not (are_bits or has_only_bits_of(given, room)):
+        if not (_may_lose_bits(given) or has_only_bits_of(given, room)):
             tests += self._test_range(kept, find_range(given), room)
         return _convert(kept, node.type)
 
@@ -434,6 +436,18 @@ def _is_shifted(value: Expression) -> bool:
     if isinstance(value, Arithmetic) and value.op in ("|", "^"):
         return _is_shifted(value.left) or _is_shifted(value.right)
     return isinstance(value, Arithmetic) and value.op == "<<"
+
+
+def _may_lose_bits(value: Expression) -> bool:
+    """Whether the high bits of a value only come from `<<` or `~`."""
+    match value := _unconverted(value):
+        case Arithmetic(op="&"):
+            return any(_is_shifted(part) for part in (value.left, value.right))
+        case Choice():
+            return any(map(_is_shifted, (value.then, value.otherwise))) and all(
+                _may_lose_bits(part) or isinstance(part, Constant) for part in (value.then, value.otherwise)
+            )
+    return isinstance(value, Invert) or _is_shifted(value)
 
 
 def _is_unsigned_variable(place: Place) -> bool:

@@ -21,8 +21,8 @@ from morph.transforms import Route, Transform, TransformGraph, list_hops
 from morph.twins import list_fixed_arrays, with_marked_elements
 from morph.units import Path, record_to_fields, record_to_leaves
 
-_OWN_ELEMENT = re.compile(r"\[(?!i\d+_*\])|^\s*\{[^;]*$")
-"""An index that is no generated counter, or a list of elements in `upgrade`."""
+_OWN_ELEMENT = re.compile(r"\[(?!i\d+_*\])|^\s*\{[^;]*$|(\] =|[?:]) NULL\b")
+"""An index that is no generated counter, a list of elements in `upgrade`, or `NULL` as a value."""
 
 
 def find_padded(graph: TransformGraph, route: Route) -> set[Path]:

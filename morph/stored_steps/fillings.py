@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cache, lru_cache, partial
+from functools import cache, lru_cache
 
 from ecode import Mode, Program
 from ecode.analysis.slices import written_paths
@@ -38,6 +38,7 @@ from morph.analysis.indexes import find_indexes
 from morph.analysis.marks import find_marked, find_tested
 from morph.analysis.pointees import without_pointees
 from morph.analysis.slots import list_prefixes
+from morph.analysis.sources import Sources
 from morph.effects import parameter_type
 from morph.stored_steps.open_loops import OpenLoop, find_open_loop, to_constant, to_variable
 from morph.twins import list_fixed_arrays
@@ -80,6 +81,7 @@ class Filling:
         nans: the offsets of the loops that pad it with NaN.
         sets_marks: whether the program makes elements null itself.
         open_writes: the writes in open loops.
+        has_values: whether one of those writes more than a constant. Beside flags, the zeros may be meant.
         has_other_uses: whether the program also writes the array elsewhere, or reads it.
     """
 
@@ -90,12 +92,13 @@ class Filling:
     nans: list[int] = field(default_factory=list)
     sets_marks: bool = False
     open_writes: list[tuple[Site, OpenLoop]] = field(default_factory=list)
+    has_values: bool = False
     has_other_uses: bool = False
 
     @property
     def is_open(self) -> bool:
         """Whether one open loop alone fills the array."""
-        return not self.has_other_uses and len({loop.at for _, loop in self.open_writes}) == 1
+        return self.has_values and not self.has_other_uses and len({loop.at for _, loop in self.open_writes}) == 1
 
 
 @lru_cache(maxsize=1 << 9)
@@ -106,7 +109,8 @@ def find_fillings(program: Program) -> Mapping[Path, Filling]:
     written = {node.at: node.place for node in walk(program.checked.body) if isinstance(node, Assign | CopyRecord)}
     body = without_pointees(program.checked.body)
     fillings = {path: Filling(length, set(range(length))) for path, length in lengths.items()}
-    finder = _Finder(program, fillings, written, cache(partial(find_indexes, body, max(lengths.values()))))
+    indexes = cache(lambda: find_indexes(body, max(lengths.values())).indexes)
+    finder = _Finder(program, Sources(program.checked.body), fillings, written, indexes)
     finder.visit(body, {}, 0)
     read = {field_path(node.place) for node in walk(body) if isinstance(node, Read) and is_of_output(node.place)}
     for path in (path for path in fillings if overlaps(path, read)):
@@ -119,6 +123,7 @@ class _Finder:
     """`written` has the place of each assignment as its text names it, which may be a variable for a pointer."""
 
     program: Program
+    sources: Sources
     fillings: Mapping[Path, Filling]
     written: Mapping[int, Place]
     find_indexes: Callable[[], Mapping[int, set[int | None]]]
@@ -232,8 +237,11 @@ class _Finder:
             if isinstance(place, Element) and isinstance(array, FieldOf) and field_path(array) in self.fillings:
                 filling, site = self.fillings[field_path(array)], Site(start, array.at, start)
                 index, counter = to_constant(place.index), to_variable(place.index)
-                if open_loop := find_open_loop(self.program.checked.body, self._entered, place):
+                if open_loop := find_open_loop(self.sources, self._entered, place):
                     filling.open_writes.append((site, open_loop))
+                    filling.has_values |= isinstance(assignment, CopyRecord) or any(
+                        isinstance(part, Read) for part in walk(assignment.value)
+                    )
                 else:
                     filling.has_other_uses = True
                 if index is not None:

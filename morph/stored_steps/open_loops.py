@@ -8,13 +8,12 @@ while (i < 4) { if (new.v[i] < 0) break; old.a[i] = ...; i++; }
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from itertools import pairwise
 from typing import NamedTuple
 
 from ecode.passes.count_loops import writes
 from ecode.typed import (
+    Arithmetic,
     Assign,
-    Block,
     Break,
     Compare,
     CompoundAssign,
@@ -22,10 +21,8 @@ from ecode.typed import (
     Continue,
     Convert,
     Element,
-    Evaluate,
     Expression,
     FieldOf,
-    Goto,
     If,
     Local,
     Loop,
@@ -33,16 +30,15 @@ from ecode.typed import (
     Place,
     Read,
     Return,
-    Statement,
     Typed,
     Variable,
     children,
     is_of_input,
-    root,
     walk,
 )
 from ecode.types import Array
 from morph.analysis.place_slots import list_around
+from morph.analysis.sources import Sources
 from morph.places import member
 
 
@@ -62,17 +58,17 @@ class OpenLoop(NamedTuple):
     guard: str
 
 
-def find_open_loop(body: Statement, entered: Sequence[Loop | If], element: Element) -> OpenLoop | None:
+def find_open_loop(sources: Sources, entered: Sequence[Loop | If], element: Element) -> OpenLoop | None:
     """Find the open loop that writes an element, if it passes only that array, and does so only once.
 
     Args:
         entered: the statements around the write, from the outermost.
     """
     counter = to_variable(element.index)
-    loop = next(reversed(list_moving_loops(body, entered, element)), None)
-    if counter is None or loop is None or any(isinstance(node, Goto) for node in walk(body)):
+    loop = next(reversed(list_moving_loops(sources, entered, element)), None)
+    if counter is None or loop is None or sources.has_goto:
         return None
-    if not list_input_bounds(body, loop, entered) or _resizes_around(loop, element):
+    if not list_input_bounds(sources, loop, entered) or _resizes_around(loop, element):
         return None
     loops = [outer for outer in entered if isinstance(outer, Loop)]
     choosing = {part.variable for part in walk(element.array) if isinstance(part, Local)}
@@ -80,10 +76,10 @@ def find_open_loop(body: Statement, entered: Sequence[Loop | If], element: Eleme
     if is_repeated or any(writes([loop], variable) for variable in choosing):
         return None
     skips = (test for test, jump in _list_jumps(loop.body) if isinstance(jump, Continue))
-    may_skip = not (all(_is_bound(body, loop, test) for test in skips) or writes([loop.body], counter))
+    may_skip = not (all(_is_bound(sources, loop, test) for test in skips) or writes([loop.body], counter))
     branch = loop.body.at if may_skip else None
     for choice in (inner for inner in entered if isinstance(inner, If) and inner.at > loop.at):
-        if _is_bound(body, loop, choice.condition):
+        if _is_bound(sources, loop, choice.condition):
             branch = None
         elif not writes([choice], counter):  # which would leave no gap
             branch = branch or choice.at
@@ -91,9 +87,9 @@ def find_open_loop(body: Statement, entered: Sequence[Loop | If], element: Eleme
     return OpenLoop(loop.at, counter.name, branch, " && ".join(bounds)) if all(bounds) else None
 
 
-def list_moving_loops(body: Statement, entered: Sequence[Loop | If], element: Element) -> list[Loop]:
+def list_moving_loops(sources: Sources, entered: Sequence[Loop | If], element: Element) -> list[Loop]:
     """List the loops that change the index of an element. An index that elements of the input choose has none."""
-    if reads_elements(body, element.index):
+    if _reads_elements(sources, element.index):
         return []
     variables = {node.variable for node in walk(element.index) if isinstance(node, Local)}
     loops = [outer for outer in entered if isinstance(outer, Loop)]
@@ -114,45 +110,44 @@ def _is_variable(node: Typed, variable: Variable) -> bool:
     return isinstance(node, Local) and node.variable is variable
 
 
-def list_input_bounds(body: Statement, loop: Loop, entered: Sequence[Loop | If]) -> list[Expression]:
+def list_input_bounds(sources: Sources, loop: Loop, entered: Sequence[Loop | If]) -> list[Expression]:
     """List the conditions by which the input ends a loop, or the rounds in which it reaches a statement."""
     jumps = list(_list_jumps(loop.body))
     ends = [
-        None if find_rounds(body, loop) else loop.condition,
+        None if find_rounds(sources, loop) else loop.condition,
         *(test for test, jump in jumps if not isinstance(jump, Continue)),
     ]
     tests = [test for test, jump in jumps if isinstance(jump, Continue)]
     tests += (inner.condition for inner in entered if isinstance(inner, If) and inner.at > loop.at)
     return [
-        *(end for end in ends if end and _reads_input(body, end)),
-        *(one for one in tests if _is_bound(body, loop, one)),
+        *(end for end in ends if end and sources.list_places(end)),
+        *(one for one in tests if _is_bound(sources, loop, one)),
     ]
 
 
-def find_rounds(body: Statement, loop: Loop) -> tuple[Variable, range] | None:
+def find_rounds(sources: Sources, loop: Loop) -> tuple[Variable, range] | None:
     """Find the counter of a loop such as `for (i = 0; i < 4; i++)`, and its values."""
-    blocks = (node.statements for node in walk(body) if isinstance(node, Block))
-    before = next((one for block in blocks for one, then in pairwise(block) if then is loop), None)
-    match before, loop.condition, loop.step:
+    match loop.condition, loop.step:
         case (
-            Evaluate(expression=Assign(place=Local(variable=counter), value=Constant(value=int(start)))),
             Compare(op="<" | "<=" as op, left=left, right=right),
-            CompoundAssign(op="+", place=Local(variable=stepped), value=Constant(value=1)),
-        ) if to_variable(left) is counter is stepped and (end := to_constant(right)) is not None:
-            return None if writes([loop.body], counter) else (counter, range(start, end + (op == "<=")))
+            CompoundAssign(op="+", place=Local(variable=counter) as place, value=Constant(value=1)) as step,
+        ) if to_variable(left) is counter and (end := to_constant(right)) is not None:
+            match [one for one in sources.find_assignments(place) if one.at != step.at]:
+                case [Assign(value=Constant(value=int(start)))] if not writes([loop.body], counter):
+                    return counter, range(start, end + (op == "<="))
     return None
 
 
 def _list_jumps(
-    node: Typed, test: Expression | None = None, *, is_inner: bool = False
+    node: Typed, tests: tuple[Expression, ...] = (), *, is_inner: bool = False
 ) -> Iterator[tuple[Expression, Typed]]:
-    """List the jumps out of a round, each with the innermost condition around it. `return 0` drops the record."""
+    """List the jumps out of a round, once with each condition around them. `return 0` drops the record."""
     is_own = isinstance(node, Break | Continue) and not is_inner
-    if test and (is_own or (isinstance(node, Return) and not (node.value and to_constant(node.value) == 0))):
-        yield test, node
+    if is_own or (isinstance(node, Return) and not (node.value and to_constant(node.value) == 0)):
+        yield from ((test, node) for test in tests)
     for child in children(node):
-        inner_test = node.condition if isinstance(node, If) else test
-        yield from _list_jumps(child, inner_test, is_inner=is_inner or isinstance(node, Loop))
+        around = (*tests, node.condition) if isinstance(node, If) else tests
+        yield from _list_jumps(child, around, is_inner=is_inner or isinstance(node, Loop))
 
 
 def _resizes_around(loop: Loop, element: Element) -> bool:
@@ -189,44 +184,44 @@ def _counts_any(loop: Loop, variables: set[Variable]) -> bool:
     return any(loop.step and writes([loop.step], variable) for variable in variables)
 
 
-def _is_bound(body: Statement, loop: Loop, condition: Expression) -> bool:
-    """Whether a condition orders what a loop counts and a number of the input that is no element."""
-    for test in (node for node in walk(condition) if isinstance(node, Compare) and node.op not in ("==", "!=")):
-        counts = any(isinstance(node, Local) and writes([loop], node.variable) for node in walk(test))
-        if counts and _reads_input(body, test) and not reads_elements(body, test):
+def _is_bound(sources: Sources, loop: Loop, condition: Expression) -> bool:
+    """Whether a condition orders what a loop counts and a number of the input that is the same in each round."""
+    tests = (node for node in walk(condition) if isinstance(node, Compare) and node.op not in ("==", "!="))
+    return any(
+        varies(loop, test) and _only_counts(sources, loop, test, set()) and sources.list_places(test) for test in tests
+    )
+
+
+def _only_counts(sources: Sources, loop: Loop, value: Typed, followed: set[int]) -> bool:
+    """Whether a value changes by equal steps from round to round, if at all, as `2 * i + j` does."""
+    match value:
+        case _ if not varies(loop, value):
             return True
-    return False
+        case Local():
+            inside = {node.at for node in walk(loop)} - followed
+            parts: list[Typed] = [one for one in sources.find_assignments(value) if one.at in inside]
+            followed.update(one.at for one in parts)
+        case Assign() | CompoundAssign(op="+" | "-"):
+            parts = [value.value]
+        case Compare() | Convert() | Read() | Arithmetic(op="+" | "-" | "*" | "/"):
+            parts = list(children(value))
+        case _:
+            return False
+    return all(_only_counts(sources, loop, part, followed) for part in parts)
 
 
-def _reads_input(body: Statement, value: Typed) -> bool:
-    return not all(isinstance(root(place), Local) for place in list_sources(body, value))
+def varies(loop: Loop, value: Typed) -> bool:
+    return any(isinstance(node, Local) and writes([loop], node.variable) for node in walk(value))
 
 
-def reads_elements(body: Statement, value: Typed) -> bool:
+def _reads_elements(sources: Sources, value: Typed) -> bool:
     """Whether a value comes from an element of the input. The length of an inner list is none."""
-    places = (place for place in list_sources(body, value) if is_of_input(place) and not _is_count(place))
+    places = (place for place in sources.list_places(value) if is_of_input(place) and not _is_count(place))
     return any(isinstance(part, Element) for place in places for part in list_around(place))
 
 
 def _is_count(place: Place) -> bool:
     return isinstance(place, FieldOf) and place.name.endswith("_count")
-
-
-def list_sources(body: Statement, value: Typed) -> list[Place]:
-    """List the places that a value reads, also by way of variables."""
-    assignments = [node for node in walk(body) if isinstance(node, Assign | CompoundAssign)]
-    values, places, followed = [value], list[Place](), set[Variable]()
-    for given in values:  # grows while it is walked
-        for place in (node.place for node in walk(given) if isinstance(node, Read | CompoundAssign)):
-            places.append(place)
-            if isinstance(base := root(place), Local) and base.variable not in followed:
-                followed.add(base.variable)
-                values += (
-                    one.value
-                    for one in assignments
-                    if isinstance(to := root(one.place), Local) and to.variable is base.variable
-                )
-    return places
 
 
 def to_variable(value: Expression) -> Variable | None:

@@ -30,6 +30,7 @@ from ecode.syntax.lexer import Lexeme, Lexer
 from ecode.typed import Assign, Element, walk
 from ecode.typed.walking import is_null_number, is_of_output
 from ecode.types import INT32, STRING, Array, Field, Pointer, Record, without_pointers
+from morph.analysis.sources import Sources
 from morph.effects import parameter_type
 from morph.places import member
 from morph.refusals import LACKS_ELEMENTS, TRAP, remark
@@ -47,11 +48,11 @@ type _Edit = tuple[int, int, str]
 def list_padded(program: Program) -> frozenset[Path]:
     """List the fixed arrays in which a program, mended or not, gives some elements no value, or `NULL`."""
     arrays = list_fixed_arrays(parameter_type(program, Mode.OUT)) if "NULL" in program.source else {}
-    assignments = (node for node in walk(program.checked.body) if arrays and isinstance(node, Assign))
-    nulled = (
-        node.place for node in assignments if any(is_null_number(part, program.source) for part in walk(node.value))
-    )
-    paths = {field_path(place) for place in nulled if is_of_output(place) and isinstance(place, Element)}
+    sources, paths = Sources(program.checked.body) if arrays else None, set[Path]()
+    for node in walk(program.checked.body):
+        if sources and isinstance(node, Assign) and isinstance(node.place, Element) and is_of_output(node.place):
+            parts = (part for value in sources.list_values(node.value) for part in walk(value))
+            paths |= {field_path(node.place) for part in parts if is_null_number(part, program.source)}
     return frozenset({*find_fillings(program), *(paths & arrays.keys())})
 
 

@@ -144,7 +144,7 @@ def check_values(place: str, program: Program, others: tuple[Program, ...] = ())
 @lru_cache(maxsize=1 << 9)
 def check_zeros(place: str, program: Program) -> tuple[Suspect, ...]:
     """The fixed arrays in which a complete step may leave zeros."""
-    hint = "if zeros are meant, first assign them to all elements in a loop; in one dimension, it may assign NULL"
+    hint = "if zeros are meant, first assign them to all elements in a loop; in one dimension, a number may be NULL"
     reason = "{}: the elements of {!r} that the program does not reach would be zero, and look like values"
     return tuple(
         Suspect(reason.format(place, ".".join(path)), hint, "code", (Concern(path),)) for path in find_zeros(program)

@@ -13,7 +13,7 @@ another use of an array may need its zeros. Such a zero looks like a value, so t
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import cache
 from typing import NamedTuple
 
@@ -22,39 +22,43 @@ from ecode.analysis.slices import find_output_path
 from ecode.passes.count_loops import writes
 from ecode.typed import (
     AddressOf,
+    Arithmetic,
     Assign,
+    Choice,
     Compare,
     CompoundAssign,
+    Convert,
     CopyRecord,
     Element,
     FieldOf,
     If,
+    Local,
     Loop,
     Read,
     Statement,
     Typed,
+    Variable,
     children,
     place_text,
-    static_path,
     walk,
 )
 from ecode.typed.walking import innermost_field, is_of_output
 from ecode.types import CHAR, STRING, Array, Pointer
-from morph.analysis.indexes import find_indexes
+from morph.analysis.indexes import Reach, find_indexes
 from morph.analysis.place_slots import list_around
+from morph.analysis.sources import Sources
 from morph.refusals import LACKS_ELEMENTS, list_refusals
 from morph.stored_steps.fillings import find_fillings
 from morph.stored_steps.open_loops import (
     find_rounds,
     list_input_bounds,
     list_moving_loops,
-    list_sources,
-    reads_elements,
     to_constant,
     to_variable,
+    varies,
 )
 from morph.stored_steps.padding import pad_with_nulls
-from morph.units import Path, overlaps
+from morph.units import Path
 
 
 class _Write(NamedTuple):
@@ -62,7 +66,6 @@ class _Write(NamedTuple):
 
     element: Element
     entered: tuple[Loop | If, ...]
-    is_constant: bool
 
 
 class _Axis(NamedTuple):
@@ -78,12 +81,18 @@ def find_zeros(program: Program) -> Iterator[Path]:
     axes: dict[_Axis, list[_Write]] = defaultdict(list)
     for axis, write in _list_writes(program, body, ()):
         axes[axis].append(write)
-    wholes, found = list(_list_wholes(body)) if axes else [], set[Path]()
-    indexes = cache(lambda: find_indexes(body, max(axis.length for axis in axes)))
+    if not axes:
+        return
+    wholes, found, sources = list(_list_wholes(body)), set[Path](), Sources(body)
+
+    @cache
+    def run(places: frozenset[str], value: int) -> Reach:
+        return find_indexes(body, max(axis.length for axis in axes), dict.fromkeys(places, value))
+
     for axis, own in axes.items():
         path = axis.path
-        is_settled = path in found or any(path[: len(whole)] == whole for whole in wholes) or _is_mended(program, path)
-        if not is_settled and _may_leave_out(body, axis, own, indexes):
+        is_settled = path in found or any(path[: len(whole)] == whole for whole in wholes)
+        if not is_settled and _may_leave_out(sources, axis, own, _list_unmended(program, axis), run):
             found.add(path)
             yield path
 
@@ -92,14 +101,7 @@ def _list_writes(program: Program, node: Typed, entered: tuple[Loop | If, ...]) 
     if isinstance(node, Assign | CopyRecord):
         for part in list_around(node.place):
             if isinstance(part, Element) and (axis := _find_axis(program, part)):
-                yield (
-                    axis,
-                    _Write(
-                        part,
-                        entered,
-                        isinstance(node, Assign) and not any(isinstance(one, Read) for one in walk(node.value)),
-                    ),
-                )
+                yield axis, _Write(part, entered)
     for child in children(node):
         yield from _list_writes(program, child, (*entered, node) if isinstance(node, Loop | If) else entered)
 
@@ -126,44 +128,58 @@ def _list_wholes(body: Statement) -> Iterator[Path]:
 
 
 def _may_leave_out(
-    body: Statement, axis: _Axis, own: Sequence[_Write], find: Callable[[], Mapping[int, set[int | None]]]
+    sources: Sources, axis: _Axis, own: Sequence[_Write], needed: set[int], run: Callable[[frozenset[str], int], Reach]
 ) -> bool:
-    """Whether the writes along an axis may reach too few elements, and the record does not say how many."""
-    loops = [list_moving_loops(body, write.entered, write.element) for write in own]
-    bounds = [_list_bounds(body, axis, write, moving) for write, moving in zip(own, loops, strict=True)]
-    bounded = {loop.at for moving, ends in zip(loops, bounds, strict=True) if ends for loop in moving}
-    for write, moving, ends in zip(own, loops, bounds, strict=True):
-        is_padding = write.is_constant and moving and bounded - {loop.at for loop in moving}
-        if is_padding or (_stores_any(body, ends) if ends else _passes_all(body, axis, write, moving)):
+    """Whether the writes along an axis may miss a needed index, and the record does not say how many.
+
+    The program is tried with a few small numbers for the fields that bound its loops.
+    """
+    if not needed:
+        return False
+    bounded: list[tuple[_Write, list[Typed]]] = []
+    counts = set[str]()
+    for write in own:
+        loops = list_moving_loops(sources, write.entered, write.element)
+        bounds = [bound for loop in loops for bound in _list_bounds(sources, loop, write)]
+        if _stores_count(sources, write, loops, bounds) if bounds else _passes_all(sources, axis, write, loops):
             return False
-    others = (write for write, ends in zip(own, bounds, strict=True) if not ends)
-    reached = {index for write in others for index in find().get(id(write.element), {None})}
-    return None not in reached and not reached >= set(range(axis.length))
+        places = (place for bound in bounds for place in sources.list_places(bound))
+        counts.update(place_text(place) for place in places if not any(varies(loop, place) for loop in loops))
+        ends = {id(loop.condition) for loop in loops if _runs_to_end(loop, write, axis)}
+        bounded.append((write, [bound for bound in bounds if id(bound) not in ends]))
+    if sources.has_goto:
+        return all(bounds for _, bounds in bounded)
+    for count in (1, 0, 2, axis.length - 1) if counts else (0,):
+        reach = run(frozenset(counts), count)
+        sure = (write for write, bounds in bounded if reach.undecided.isdisjoint(map(id, bounds)))
+        reached = {index for write in sure for index in reach.indexes.get(id(write.element), ())}
+        is_tried = reach.is_kept and (reached or any(bounds for _, bounds in bounded))
+        if is_tried and None not in reached and not reached >= needed:
+            return True
+    return False
 
 
-def _list_bounds(body: Statement, axis: _Axis, write: _Write, loops: Sequence[Loop]) -> list[Typed]:
-    """List the conditions by which the input ends the elements that a write reaches."""
-    both = {id(one.condition) for one in write.entered if isinstance(one, If) and _fills_in_both(one, axis.path)}
-    return [
-        bound
-        for loop in loops
-        for bound in list_input_bounds(body, loop, write.entered)
-        if id(bound) not in both and not (bound is loop.condition and _runs_to_end(loop, write, axis))
-    ]
+def _list_bounds(sources: Sources, loop: Loop, write: _Write) -> list[Typed]:
+    """List the conditions by which the input ends the elements that a write reaches, or holds back its index."""
+    indexes = [node.variable for node in walk(write.element.index) if isinstance(node, Local)]
+    choices = (one for one in write.entered if isinstance(one, If) and one.at > loop.at)
+    filters = (one.condition for one in choices if any(_steps_only_in(one, loop, index) for index in indexes))
+    return [*list_input_bounds(sources, loop, write.entered), *filter(sources.list_places, filters)]
 
 
-def _passes_all(body: Statement, axis: _Axis, write: _Write, loops: Sequence[Loop]) -> bool:
+def _steps_only_in(choice: If, loop: Loop, variable: Variable) -> bool:
+    """Whether one branch alone changes a variable, as in `if (v[i] > 0) a[j++] = v[i];`."""
+    assignments = (node for node in walk(loop) if isinstance(node, Assign | CompoundAssign))
+    steps = [node for node in assignments if isinstance(node.place, Local) and node.place.variable is variable]
+    branches = ({id(node) for node in walk(branch)} for branch in (choice.then, choice.otherwise) if branch)
+    is_step = all(isinstance(one, CompoundAssign) for one in steps)
+    return bool(steps) and is_step and any(branch.issuperset(map(id, steps)) for branch in branches)
+
+
+def _passes_all(sources: Sources, axis: _Axis, write: _Write, loops: Sequence[Loop]) -> bool:
     """Whether a plain loop passes each index, so that its rounds need not be followed."""
-    counter, rounds = (loops and find_rounds(body, loops[-1])) or (None, range(0))
+    counter, rounds = (loops and find_rounds(sources, loops[-1])) or (None, range(0))
     return counter is to_variable(write.element.index) and 0 in rounds and axis.length - 1 in rounds
-
-
-def _fills_in_both(choice: If, path: Path) -> bool:
-    def fills(branch: Statement | None) -> bool:
-        places = (node.place for node in walk(branch) if isinstance(node, Assign | CopyRecord)) if branch else ()
-        return any(overlaps(path, [written]) for written in map(find_output_path, places) if written)
-
-    return fills(choice.then) and fills(choice.otherwise)
 
 
 def _runs_to_end(loop: Loop, write: _Write, axis: _Axis) -> bool:
@@ -176,21 +192,47 @@ def _runs_to_end(loop: Loop, write: _Write, axis: _Axis) -> bool:
     return False
 
 
-def _stores_any(body: Statement, bounds: Sequence[Typed]) -> bool:
-    """Whether a field of the output tells a bound, as the count beside a buffer does."""
-    places = [place for bound in bounds for place in list_sources(body, bound)]
+def _stores_count(sources: Sources, write: _Write, loops: Sequence[Loop], bounds: Sequence[Typed]) -> bool:
+    """Whether a field of the output has a bound or the last index, as the count beside a buffer does."""
+    places = [place for bound in bounds for place in sources.list_places(bound)]
     if any(map(find_output_path, places)):
         return True
-    fields = (node for node in walk(body) if isinstance(node, Assign) and isinstance(node.place, FieldOf))
-    values = (
-        node.value for node in fields if static_path(node.place) and is_of_output(node.place) and not node.resizes
-    )
-    stored = (place for value in values if not reads_elements(body, value) for place in list_sources(body, value))
-    return not set(map(place_text, places)).isdisjoint(map(place_text, stored))
+    counts: set[str | int] = {place_text(place) for place in places if not any(varies(loop, place) for loop in loops)}
+    inside = {node.at for loop in loops for node in walk(loop)}
+    for counter in (node for part in (write.element.index, *bounds) for node in walk(part) if isinstance(node, Local)):
+        counts.update(one.at for one in sources.find_assignments(counter) if one.at in inside)
+    assignments = (node for node in walk(sources.body) if isinstance(node, Assign) and not node.resizes)
+    fields = (node for node in assignments if isinstance(node.place, FieldOf) and is_of_output(node.place))
+    others = (node for node in fields if not any(part is write.element for part in list_around(node.place)))
+    return any(not counts.isdisjoint(_list_copied(sources, node.value, set())) for node in others)
 
 
-def _is_mended(program: Program, path: Path) -> bool:
-    mended = pad_with_nulls(program)
-    filling = find_fillings(mended).get(path)
-    is_refused = any(reason.endswith(LACKS_ELEMENTS) for reason in list_refusals(mended.source, path))
-    return is_refused or (filling is not None and filling.sets_marks)
+def _list_copied(sources: Sources, value: Typed, followed: set[int]) -> Iterator[str | int]:
+    """List the places, and the offsets of the assignments, whose number a value keeps, limits or scales."""
+    parts: Sequence[Typed] = ()
+    match value:
+        case Read(place=Local() as variable):
+            parts = [one for one in sources.find_assignments(variable) if one.at not in followed]
+            followed.update(one.at for one in parts)
+            yield from (one.at for one in parts)
+        case Read():
+            yield place_text(value.place)
+        case Convert() | Assign():
+            parts = [value.value]
+        case Choice():
+            parts = value.then, value.otherwise
+        case Arithmetic(op="+" | "-" | "*" | "/") if any(to_constant(one) for one in (value.left, value.right)):
+            parts = value.left, value.right
+    for part in parts:
+        yield from _list_copied(sources, part, followed)
+
+
+def _list_unmended(program: Program, axis: _Axis) -> set[int]:
+    """List the indexes whose elements stay zero if the program does not reach them."""
+    mended, indexes = pad_with_nulls(program), set(range(axis.length))
+    if any(reason.endswith(LACKS_ELEMENTS) for reason in list_refusals(mended.source, axis.path)):
+        return set()
+    before, after = (find_fillings(one).get(axis.path) for one in (program, mended))
+    if before is None or after is None or not after.sets_marks:
+        return indexes
+    return indexes - before.unwritten if before.open_writes and not (before.is_open or before.sets_marks) else set()

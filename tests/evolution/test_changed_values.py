@@ -76,6 +76,8 @@ WRAPS = {
     "pointer": ("short n; if (new.x) { n = *new.x; old.x = &n; }", "*int16", "*int32", {None: None, 7: 7}, 70000),
     "elements": (EACH, "int16[]", "int32[]", {(1, 2): [1, 2]}, [1, 70000]),
     "beside a shift": ("old.x = 1 << 8 | new.x;", "int16", "int32", {1: 257, 32768: -32512}, 70000),
+    "masked beside a shift": ("old.x = 1 << 8 | new.x & ~1;", "uint16", "int32", {3: 258}, 70000),
+    "under an exclusive or": ("old.x = (1 << 8 | new.x) ^ 1;", "uint16", "int32", {3: 258}, 70000),
     "returned": ("return old.x = new.x;", "int16", "int32", {7: 7}, 70000),
     "character": (COPY, "char", "int32", {200: 200}, 300),
     "corrected in part": (COPY + "if (new.x < 0) old.x = 0;", "int16", "int32", {-70000: 0}, 70000),

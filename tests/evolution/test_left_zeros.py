@@ -39,6 +39,16 @@ def evolve(type_, code, **options):
         (ROW, "for (i = 0; i < 2; i++) (old.a[i]) = 7;", [7, 7, 0]),
         (ROW, f"{EACH} old.a[i] = new.v[i]; j = old.a[2];", [5, 0, 0]),
         (ROW, "for (j = 0; j < 2; j++) for (i = j; i < j + new.v_count; i++) old.a[i] = 7;", [7, 7, 0]),
+        (ROW, f"{EACH} old.a[i] = 1;", [1, 0, 0]),
+        (ROW, "for (i = 0; i < 2; i++) if (i < new.v_count) old.a[i] = 1;", [1, 0, 0]),
+        (ROW, "for (i = 0; i < 3; i++) if (new.v[0] > 4 * i) old.a[i] = 1;", [1, 1, 0]),
+        (ROW, "for (i = 0; i < 3; i++) if (new.v[0] & 1 << i) old.a[j++] = 7;", [7, 7, 0]),
+        (ROW, "for (i = new.v_count; i < 3; i++) old.a[i] = 7;", [0, 7, 7]),
+        (ROW, f"{EACH} old.a[i] = new.v[i]; for (i = 2; i < 3; i++) old.a[i] = -1;", [5, 0, -1]),
+        (GRID, f"{EACH} old.a[i / 2][i % 2] = new.v[i]; old.id = new.v_count > 0;", [[5, 0], [0, 0]]),
+        (GRID, f"{EACH} old.a[i / 2][i % 2] = new.v[i]; i = new.id; old.id = i;", [[5, 0], [0, 0]]),
+        (GRID, "for (i = 0; i < new.v_count / 4; i++) old.a[i / 2][i % 2] = new.v[i];", [[0, 0], [0, 0]]),
+        (GRID, "for (i = 0; i < 4 && new.v[i] < 5; i++) old.a[i / 2][i % 2] = new.v[i];", [[0, 0], [0, 0]]),
     ],
 )
 def test_the_zeros_are_doubted_until_the_step_assigns_them(type_, code, expected):
@@ -87,9 +97,30 @@ def test_a_loop_that_makes_the_structure_around_its_array_is_doubted():
         (ROW, "for (i = 0; i < 3; i++) { if (i >= new.v_count) continue; old.a[i] = new.v[i]; }", [5, None, None]),
         (ROW, "for (i = 0; i < new.v_count; i = 1 + i) old.a[i] = new.v[i];", [5, None, None]),
         (ROW, "for (j = 0; j < 3; j++) { " + EACH + " if (new.v[i] > j) break; old.a[j] = i; }", [0, 0, 0]),
+        (ROW, "for (i = 0; i < 3; i++) if ((new.v[0] & 1 << i) > 0) old.a[i] = 1;", [1, 0, 1]),
+        (ROW, "j = new.v[0]; for (i = 0; i < 3; i++) { if (j % 2 > 0) old.a[i] = j; j /= 2; }", [5, 0, 1]),
+        (ROW, "for (i = 0; i < 3; i++) if (i < new.v[0] - 4) old.a[i] = new.v[i];", [5, None, None]),
+        (ROW, f"{EACH} old.a[i] = new.v[i]; i = new.v[0]; old.id = i;", [5, None, None]),
+        (ROW, "for (i = 0; i < 3; i++) { if (i >= new.v_count) if (i) break; old.a[i] = new.v[i]; }", [5, None, None]),
+        (ROW, "for (i = 0; i < 3; i++) { j = i < new.v_count ? new.v[i] : NULL; old.a[i] = j; }", [5, None, None]),
+        (ROW, f"{EACH} old.a[j++] = new.v[i]; old.id = j;", [5, 0, 0]),
+        (ROW, "for (i = new.id; i < 3; i++) old.a[j++] = i; for (i = 0; i < new.id; i++) old.a[j++] = 9;", [1, 2, 9]),
+        (
+            GRID,
+            "if (new.v[0] != 5) return 0; for (i = 0; i < new.v[0] - 1; i++) old.a[i / 2][i % 2] = i; return 1;",
+            [[0, 1], [2, 3]],
+        ),
     ],
 )
 def test_a_step_that_means_its_zeros_or_leaves_none_is_silent(type_, code, expected, caplog):
     put(evolve(type_, code), {"id": 1, "v": [5]})
     assert read(readerFormat=older(type_))["a"] == [expected]
     assert not caplog.text
+
+
+def test_a_count_in_each_structure_of_a_list_bounds_its_array():
+    new = {"r": {"id": "int32", "a": "buffer[]"}, "buffer": {"n": "int32", "w": ROW}}
+    each = "for (j = 0; j < new.a_count; j++) for (i = 0; i < 3; i++)"
+    code = f"{{ int i, j; old.a_count = new.a_count; {each} if (i < new.a[j].n) old.a[j].m[i] = new.a[j].w[i]; }}"
+    put(pbio.evolve(older("cell[]"), new, code, changes={}), {"id": 1, "a": [{"n": 1, "w": [5, 6, 7]}]})
+    assert read(readerFormat=older("cell[]"))["a"] == [[{"m": [5, None, None]}]]

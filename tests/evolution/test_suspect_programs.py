@@ -376,10 +376,11 @@ def test_a_parameter_is_a_plain_number_unless_the_code_stores_a_decimal_in_it(tm
     tipped = "{ output.price = input.price + param.tip; return 1; }"
     with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE") as caught:
         sales.subscribe(modulator=pbio.Modulator(transform=tipped, type=sale, parameters={"tip": 1}))
+    space.create_parameters("best", {"top": 0}, writable=True)
     rising = "{ if (input.price <= param.top) return 0; param.top = input.price; return 1; }"
     for code, prices in (
         (pbio.Modulator(transform=paste(tipped, caught.value.hint), type=sale, parameters={"tip": 1}), [3, 2, 4]),
-        (pbio.Modulator(filter=rising, parameters=space.create_parameters("best", {"top": 0}, writable=True)), [2, 3]),
+        (pbio.Modulator(filter=rising, parameters="best"), [2, 3]),
     ):
         with sales.subscribe(modulator=code) as subscriber:
             for price in (2, 1, 3):

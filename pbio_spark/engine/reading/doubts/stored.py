@@ -68,6 +68,7 @@ def _spell_hint(query: ReadQuery, step: Transform, suspect: Suspect, entry: Mapp
     if not query.plan.wording.has_options:  # a subscriber or a deserialiser, which takes no entries
         versions = dict.fromkeys(query.label(form.id.hex()) for form in query.formats)
         own = f"give the events' own version, {' or '.join(versions)}, as the type"
+        own += ", or give a subscriber a handler for each version"
         return f"{own}; or, if the step is right, open the space with strict=False, or set PBIO_STRICT=false"
     advice = suspect.hint if suspect.correction is None else suspect.correction.hint
     how = "which has that line" if suspect.correction else "with that correction"

@@ -271,9 +271,18 @@ class ScaleFollower(ABC):
             return replace(product, is_stored=is_stored, constant=constant, is_counted=is_counted, units=units)
         if op not in ("+", "-", "%", *COMPARISONS):
             return Amount(join(op, left.term, right.term, None))
+        if not self._has_times and (left.is_stored or right.is_stored):
+            left, right = (self._meet(op, *pair) for pair in ((left, right), (right, left)))
         (first, second), model = self._unify([left, right])
         term = join(op, first, second, None)
         return Amount(term) if op in COMPARISONS else replace(model, term=term)
+
+    def _meet(self, op: str, amount: Amount, other: Amount) -> Amount:
+        """Return an operand of a sum or a comparison with a decimal. There, `n * 0.10` converts no cents."""
+        is_float = other.scale == 1 and other.is_stated and not (other.is_stored or other.factors)
+        if op in COMPARISONS and amount.is_stored and is_float:  # 1999 / 100.0 is 19.99, but 19.99 * 100 is not 1999
+            return self.align(amount, other)
+        return replace(amount, is_stated=True) if amount.scale and op != "%" else amount
 
     def _spell_dividend(self, dividend: Term, divisor: Term) -> Term:
         """Spell it so that the quotient keeps its fraction."""
@@ -292,7 +301,10 @@ class ScaleFollower(ABC):
     def _call(self, name: str, arguments: Sequence[Amount]) -> Amount:
         self._check_narrow(*arguments)
         terms, model = [argument.term for argument in arguments], Amount(Term(""))
-        if name in KEEPING:
+        if name in ROUNDINGS and not self._has_times and arguments[0].is_stored and terms[0].field is not None:
+            model = self.align(arguments[0], Amount(Term(""), _ONE, is_stated=True))  # its stored number is whole
+            terms = [model.term]
+        elif name in KEEPING:
             terms, model = self._unify(arguments)
         elif name == "sqrt" and (scale := arguments[0].scale) and not arguments[0].factors:
             model = replace(arguments[0], scale=Fraction(repr(math.sqrt(scale))))

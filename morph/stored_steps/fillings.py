@@ -23,6 +23,7 @@ from ecode.typed import (
     Local,
     Loop,
     Not,
+    Parameter,
     Place,
     Read,
     Typed,
@@ -239,14 +240,15 @@ class _Finder:
                 index, counter = to_constant(place.index), to_variable(place.index)
                 if open_loop := find_open_loop(self.sources, self._entered, place):
                     filling.open_writes.append((site, open_loop))
-                    filling.has_values |= isinstance(assignment, CopyRecord) or any(
-                        isinstance(part, Read) for part in walk(assignment.value)
-                    )
+                    filling.has_values |= self._has_value(assignment, counter)
                 else:
                     filling.has_other_uses = True
                 if index is not None:
                     filling.unwritten.discard(index)
-                    filling.sites.setdefault(branch, site)
+                    if self._entered and isinstance(array.record, Parameter):  # it is there in each branch
+                        filling.sites.setdefault(0, replace(site, around=self._entered[0].at))
+                    else:
+                        filling.sites.setdefault(branch, site)
                 elif counter is not None and counter in loops:
                     bound, loop, outer = loops[counter]
                     is_plain = _FROM_ZERO.match(self.program.source, loop.at)
@@ -263,6 +265,13 @@ class _Finder:
                 else:
                     filling.unwritten.clear()
             place = place.array if isinstance(place, Element) else place.record
+
+    def _has_value(self, write: Assign | CopyRecord, counter: Variable | None) -> bool:
+        """Whether a write is no constant, or one that the element of its round has chosen."""
+        if isinstance(write, CopyRecord) or any(isinstance(node, Read) for node in walk(write.value)):
+            return True
+        tested = (node for choice in self._entered if isinstance(choice, If) for node in walk(choice.condition))
+        return any(isinstance(node, Element) and to_variable(node.index) is counter for node in tested)
 
     def _list_reached(self, element: Element) -> set[int] | None:
         """List the values of an index; None if it may have any."""

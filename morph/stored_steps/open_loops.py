@@ -193,7 +193,7 @@ def _is_bound(sources: Sources, loop: Loop, condition: Expression) -> bool:
 
 
 def _only_counts(sources: Sources, loop: Loop, value: Typed, followed: set[int]) -> bool:
-    """Whether a value changes by equal steps from round to round, if at all, as `2 * i + j` does."""
+    """Whether a value follows the rounds of a loop as a position does, such as `2 * i + j`, or stays the same."""
     match value:
         case _ if not varies(loop, value):
             return True
@@ -201,8 +201,12 @@ def _only_counts(sources: Sources, loop: Loop, value: Typed, followed: set[int])
             inside = {node.at for node in walk(loop)} - followed
             parts: list[Typed] = [one for one in sources.find_assignments(value) if one.at in inside]
             followed.update(one.at for one in parts)
+        case Assign(place=Local(variable=own), value=Arithmetic(op=op, left=left)) if op not in "+-":
+            return to_variable(left) is not own and _only_counts(sources, loop, value.value, followed)
         case Assign() | CompoundAssign(op="+" | "-"):
             parts = [value.value]
+        case Arithmetic(op="<<" | ">>" | "%") if not varies(loop, value.right):
+            parts = [value.left]
         case Compare() | Convert() | Read() | Arithmetic(op="+" | "-" | "*" | "/"):
             parts = list(children(value))
         case _:
@@ -216,11 +220,11 @@ def varies(loop: Loop, value: Typed) -> bool:
 
 def _reads_elements(sources: Sources, value: Typed) -> bool:
     """Whether a value comes from an element of the input. The length of an inner list is none."""
-    places = (place for place in sources.list_places(value) if is_of_input(place) and not _is_count(place))
+    places = (place for place in sources.list_places(value) if is_of_input(place) and not is_count(place))
     return any(isinstance(part, Element) for place in places for part in list_around(place))
 
 
-def _is_count(place: Place) -> bool:
+def is_count(place: Place) -> bool:
     return isinstance(place, FieldOf) and place.name.endswith("_count")
 
 

@@ -107,18 +107,21 @@ def _warning_to_suspect(place: str, warning: Diagnostic) -> Suspect:
 
 
 @lru_cache(maxsize=1 << 9)
-def check_values(place: str, program: Program, others: tuple[Program, ...] = ()) -> tuple[Suspect, ...]:
+def check_values(
+    place: str, program: Program, others: tuple[Program, ...] = (), started: tuple[Path, ...] = ()
+) -> tuple[Suspect, ...]:
     """The places at which a program, generated or not, gives a number another scale, unit or name.
 
     Args:
         others: the programs that share its state.
+        started: the places of state and parameters whose first value is not zero.
     """
     sides = [_list_records(program, mode) for mode in (Mode.IN, Mode.OUT)]
     has_names = all(any(notes.symbols for notes in _list_notes(side)) for side in sides)
     seen = [record for own in (program, *others) for mode in (Mode.IN, Mode.OUT) for record in _list_records(own, mode)]
 
     def find_scales(text: ProgramText) -> Iterator[ValueMistake]:
-        return find_rescaled(text, list(map(ProgramText, others)))
+        return find_rescaled(text, list(map(ProgramText, others)), started)
 
     searches: tuple[tuple[SuspectTopic, Callable[[ProgramText], Iterator[ValueMistake]], bool], ...] = (
         ("units", find_other_units, all(any(map(has_units, side)) for side in sides)),

@@ -13,10 +13,10 @@ write `old.n = new.n` for `old.n = (new.n + 1) * 2`
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator
 from functools import cached_property
 from itertools import count
-from typing import NamedTuple, TypeAlias, TypeGuard
+from typing import NamedTuple, TypeAlias
 
 from ecode import Program
 from ecode.semantics.arithmetic import is_floating
@@ -84,11 +84,6 @@ def walk_syntax(node: syntax.Node) -> Iterator[syntax.Node]:
     yield node
     for child in list_children(node):
         yield from walk_syntax(child)
-
-
-def _is_literal(node: syntax.Node | None) -> TypeGuard[syntax.Expression]:
-    """Whether a node is a number, with or without a minus."""
-    return isinstance(node.operand if isinstance(node, syntax.Unary) and node.op == "-" else node, syntax.NumberLiteral)
 
 
 class ProgramText:
@@ -188,22 +183,6 @@ class ProgramText:
             return f"round({value.text})"
         text = f"{value.before('<')} < 0 ? {value.before('-')} - 0.5 : {value.before('+')} + 0.5"
         return f"(long) ({text})" if is_added else text
-
-    @cached_property
-    def constants(self) -> Mapping[str, syntax.Expression]:
-        """The variables that only name a number, such as `double tip = 1.5;`, each with that number."""
-        values: dict[str, syntax.Initialiser | None] = {}
-        for node in walk_syntax(self.body):
-            match node:
-                case syntax.InitDeclarator(declarator=syntax.Declarator(name=name)):
-                    values[name] = None if name in values else node.value
-                case (
-                    syntax.Assign(target=syntax.Name(name=name))
-                    | syntax.Increment(operand=syntax.Name(name=name))
-                    | syntax.Unary(op="&", operand=syntax.Name(name=name))
-                ):
-                    values[name] = None
-        return {name: value for name, value in values.items() if _is_literal(value)}
 
     @cached_property
     def whole_operations(self) -> frozenset[int]:

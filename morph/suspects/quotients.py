@@ -1,4 +1,4 @@
-"""Finds the divisions of integers whose result becomes a float, so that 40 / 100 gives 0.0.
+"""Finds the divisions of integers whose result becomes a float or meets a fraction, so that 40 / 100 gives 0.0.
 
 The remainder is dropped on purpose if the quotient is cast, kept in an integer, floored, or multiplied by its divisor,
 or if the program also takes that remainder.
@@ -18,7 +18,8 @@ from collections.abc import Iterator
 from ecode import Program
 from ecode.semantics.arithmetic import is_floating
 from ecode.syntax import tree as syntax
-from ecode.typed import Arithmetic, Call, Choice, Compare, Convert, Negate, Read, Typed, children, walk
+from ecode.typed import Arithmetic, Call, Choice, Compare, Constant, Convert, Negate, Read, Typed, children, walk
+from morph.shortform.exact import COMPARISONS
 from morph.suspects.lines import Correction, ProgramText, ValueMistake, apply_corrections, walk_syntax
 
 _CAST = "or cast the quotient, as in `(long) (a / b)`, to drop the remainder"
@@ -34,8 +35,14 @@ def _search(body: Typed) -> Iterator[int]:
     for node in waiting:  # grows while it is walked
         if isinstance(node, Convert) and is_floating(node.type) and not node.is_cast:
             yield from _list_quotients(node.value)
+        if isinstance(node, Compare) and any(_is_fraction(side) for side in (node.left, node.right)):
+            waiting += (side for side in (node.left, node.right) if isinstance(side, Convert))
         if not (isinstance(node, Compare) or (isinstance(node, Call) and node.function.name in ("floor", "trunc"))):
             waiting += children(node)
+
+
+def _is_fraction(node: Typed) -> bool:
+    return isinstance(node, Constant) and isinstance(node.value, float) and node.value % 1 > 0
 
 
 def _list_quotients(node: Typed) -> Iterator[int]:
@@ -62,8 +69,9 @@ def find_cut_quotients(text: ProgramText) -> Iterator[ValueMistake]:
         if node.op == "*" and isinstance(node.left, syntax.Binary) and _are_equal(text, node.left.right, node.right):
             offsets.discard(node.left.at)
     quotients = [n for n in operations if n.at in offsets and n.op == "/" and text.quote(n.right).text not in harmless]
-    for line in (node for node in nodes if isinstance(node, syntax.Assign | syntax.InitDeclarator)):
-        start, end = text.locate(line) if quotients and line.value else (0, 0)
+    lines = (node for node in nodes if isinstance(node, syntax.Assign | syntax.InitDeclarator) and node.value)
+    for line in (*lines, *(node for node in operations if node.op in COMPARISONS)):
+        start, end = text.locate(line) if quotients else (0, 0)
         if inside := [quotient for quotient in quotients if start <= quotient.at < end]:
             quotients = [quotient for quotient in quotients if quotient not in inside]
             edits = [_to_fraction(text, quotient) for quotient in inside]

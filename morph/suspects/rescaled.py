@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from fractions import Fraction
@@ -44,21 +44,37 @@ from morph.shortform.scales import (
     list_scales,
 )
 from morph.shortform.terms import RANKS, Term, join
-from morph.suspects.lines import Assignment, Correction, ProgramText, ValueMistake, apply_corrections, walk_syntax
+from morph.suspects.lines import (
+    Assignment,
+    Correction,
+    ProgramText,
+    ValueMistake,
+    apply_corrections,
+    walk_syntax,
+)
 from morph.suspects.other_units import is_float
 from morph.suspects.program_flow import HeldValue, ProgramFlow
 from morph.suspects.quantities import is_temperature
+from morph.suspects.unit_flow import node_to_place
 from morph.units import Path, units_differ
 
-_CAST = "or cast the value to say that its stored number is meant"
+_CAST = "or, if its stored number is meant, such as cents, only cast the value with (long)"
 _FLOAT_RANGE = re.compile(r" > -[\d.e+]+ && [^&]* < [\d.]+(?:e\+\d+)?$")
 """How `evolve` checks a float before it casts that to an integer."""
-_NUMBER = re.compile(r"-?[\w.]+(?:[-+]\d+)?")
+_NUMBER = re.compile(r"-?[\d.][\w.]*(?:[-+]\d+)?")
+_HALF = re.compile(r"-?0?\.5[fF]?")
+"""How the half that rounds is spelled. `0.50` is an amount."""
 _WHOLE_FACTOR = re.compile(r"(?<=\* )\d+(?![\w.])|(?<![\w.])\d+(?= \*)")
 
 
-def find_rescaled(text: ProgramText, others: Sequence[ProgramText] = ()) -> Iterator[ValueMistake]:
-    """`others` are the programs that share its state."""
+def find_rescaled(
+    text: ProgramText, others: Sequence[ProgramText] = (), started: Collection[Path] = ()
+) -> Iterator[ValueMistake]:
+    """
+    Args:
+        others: the programs that share its state.
+        started: the places of state and parameters whose first value is not zero.
+    """
     for has_times in (False, True):
         kept: dict[Path, Amount] = {}
         for own in (*others, text):
@@ -66,6 +82,12 @@ def find_rescaled(text: ProgramText, others: Sequence[ProgramText] = ()) -> Iter
         flow = _ScaleFlow(text, kept, has_times=has_times)
         if kept or any(map(flow.is_stored, (*flow.inputs.values(), *flow.outputs.values()))):
             yield from flow.find_mistakes()
+        for place in (place for place in started if not has_times and place in kept and kept[place].is_stored):
+            reason = (
+                f"the first value of {'.'.join(place)} counts as a stored number, which has 1 as {kept[place].scale}"
+            )
+            hint = "give that value as a stored number, and cast each decimal that the code puts there with (long)"
+            yield ValueMistake(0, None, reason, None, hint)
 
 
 class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
@@ -85,10 +107,18 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         """Whether the current value has cast a stored number. A plain number that is added to it is then one too."""
         self._operator = "="
         """That by which a constant meets another amount."""
-        self._stored_numbers = {one for node in walk_syntax(text.body) for one in list_roundings(node)}
+        self._stored_numbers = _list_roundings(text.body)
         """The whole constants that round a quotient, or that the cast of a decimal has been compared with."""
         self._comparisons: dict[int, Correction] = {}
         """The corrections of comparisons, by their offsets."""
+        self._origins: dict[str, Sequence[Assignment] | syntax.Expression] = {}
+        """By their texts: the assignments of the variables that hold constants, and the choices among constants."""
+        self._counters = {
+            node_to_place(node.operand) for node in walk_syntax(text.body) if isinstance(node, syntax.Increment)
+        }
+        self._is_in_round = False
+        self._reason = ""
+        """What is wrong with the last constant that has been corrected."""
         self._unrounded: dict[HeldValue[Amount], HeldValue[Amount]] = {}
         """For each write that comes from a float which is not rounded, the write that may cut off its fraction."""
 
@@ -102,6 +132,7 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
             elif self._has_times or not wanted.is_stored or wanted.is_wide or write.part:
                 continue
             elif write.value.constant:
+                self._operator = "="
                 self._check_constants(write.node, wanted, path)
             elif (cut := self._unrounded.get(write)) and not write.value.is_stored and write.value.factors:
                 self._note(cut, None, f"a fraction is cut off for {'.'.join(path)!r}, so 19.99 may give 19.98", path)
@@ -126,21 +157,28 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
                 kept[place] = Amount(Term(""))
         return kept
 
-    def _check_constants(self, node: Assignment, wanted: Amount, path: Path) -> None:
-        """Note an assignment of constants to a decimal."""
-        assert node.value is not None
-        self._operator, edits = "=", []
-        whole = self.text.correct(node, "")
-        for result in _list_results(node.value):
+    def _check_constants(self, node: Assignment, wanted: Amount, path: Path | None = None) -> None:
+        """Note an assignment of constants that count as the stored numbers of a decimal."""
+        if node.value is not None and (correction := self._correct_constants(node, node.value, wanted)):
+            self._mistakes[node.at, ()] = ValueMistake(node.at, path, self._take_reason(), correction, _CAST)
+
+    def _correct_constants(self, around: syntax.Node, value: syntax.Node, wanted: Amount) -> Correction | None:
+        """Correct the constants among which a value chooses, and with them its conditions."""
+        edits = []
+        for result in _list_results(value):
             amount = self.follow(result)
             if (meant := self._scale_constant(amount, wanted)) is not amount:
                 edits.append(self.text.correct(result, meant.term.text, result))
-        if edits:
-            reason = f"the constant {edits[0].written} counts as a stored number, and {'.'.join(path)!r} stores 1 as "
-            edits += (self._comparisons[part.at] for part in walk_syntax(node.value) if part.at in self._comparisons)
-            edits = [edit._replace(start=edit.start - whole.start) for edit in edits]
-            correction = whole._replace(meant=apply_corrections(whole.written, edits))
-            self._mistakes[node.at, ()] = ValueMistake(node.at, path, f"{reason}{wanted.scale}", correction, _CAST)
+        if not edits:
+            return None
+        edits += (self._comparisons[part.at] for part in walk_syntax(value) if part.at in self._comparisons)
+        whole = self.text.correct(around, "")
+        shifted = (edit._replace(start=edit.start - whole.start) for edit in edits)
+        return whole._replace(meant=apply_corrections(whole.written, shifted))
+
+    def _take_reason(self) -> str:
+        reason, self._reason = self._reason, ""
+        return reason
 
     def _explain(self, path: Path, have: Amount, want: Amount) -> str:
         assert have.scale is not None
@@ -171,7 +209,7 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
                 correction = self.text.correct(node, f"{self.text.quote(node.target).text} = {value}", node)
             if is_cut and path is not None:
                 correction = self.text.correct_sum(node, write.value.term, convert) or correction
-        reason = reason or "the program sees stored numbers, whose scales do not match"
+        reason = reason or self._take_reason() or "the program sees stored numbers, whose scales do not match"
         self._mistakes[node.at, write.part] = ValueMistake(node.at, path, reason, correction, _CAST)
 
     def _is_date(self, path: Path) -> bool:
@@ -188,7 +226,7 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         self.has_corrected = False
         meant = self.follow(condition).term.text
         if self.has_corrected:
-            reason = "the condition compares stored numbers, whose scales do not match"
+            reason = self._take_reason() or "the condition compares stored numbers, whose scales do not match"
             correction = self.text.correct(condition, meant, condition)
             self._mistakes[condition.at, ()] = ValueMistake(condition.at, None, reason, correction, _CAST)
 
@@ -196,6 +234,13 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
     def assign(self, node: Assignment) -> Sequence[HeldValue[Amount]]:
         """In a loop, `sum = sum + x` is a running sum too."""
         match node:
+            case syntax.InitDeclarator(value=syntax.InitList() as table) if (
+                node.declarator.extents and self._state is not None
+            ):
+                constant = next(filter(None, (self.follow(one).constant for one in _list_results(table))), "")
+                self._state[node.declarator.name,] = (
+                    HeldValue(node, Amount(Term(""), constant=constant, is_open=True)),
+                )
             case syntax.Assign(op="", value=syntax.Binary(op="+" | "-") as value) if self.loops:
                 if self.text.quote(value.left) == self.text.quote(node.target):
                     node = replace(node, op=value.op, value=value.right)
@@ -270,7 +315,15 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
                 return amount
             case syntax.Call(function=syntax.Name(name=name)) if name not in (*KEEPING, "sqrt"):
                 return Amount(self.text.quote(node), is_open=True)
-        return super().follow(node)
+            case syntax.Call(function=syntax.Name(name="round")):
+                was_in_round, self._is_in_round = self._is_in_round, True
+                amount = super().follow(node)
+                self._is_in_round = was_in_round
+                return amount
+        amount = super().follow(node)
+        if amount.constant and isinstance(node, syntax.Conditional | syntax.Conditionals):
+            self._origins[amount.term.text] = node
+        return amount
 
     def _is_refusal(self, node: syntax.Expression) -> bool:
         return isinstance(node, syntax.Binary) and self.text.quote(node).text in (TRAP, OVERFLOW)
@@ -292,8 +345,6 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         match node:
             case syntax.NumberLiteral():
                 return self.measure(replace(term, low=node.value, high=node.value))
-            case syntax.Name(name=name) if name in self.text.constants:
-                return replace(self.follow(self.text.constants[name]), term=term)
             case syntax.Assign():
                 return self._join(self.assign(node), term)
             case syntax.Increment():
@@ -304,10 +355,24 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
             case syntax.Comma():
                 return replace([*map(self.follow, node.parts)][-1], term=term)
         amount = self._join(writes := self.find_writes(place), term)
+        if constants := [write.node for write in writes if write.value.constant and place not in self._counters]:
+            self._origins[term.text] = constants
+            amount = self._meet_constants(constants, amount)
         if place in self._kept and not (writes and (amount.scale or amount.is_open)):
             return replace(self._kept[place], term=term)
         if place in self._parameters and not writes:
             return self._measure_field(self._parameters[place], term.text)
+        return amount
+
+    def _meet_constants(self, constants: Sequence[Assignment], amount: Amount) -> Amount:
+        """Return the amount of a variable with some constant values, which must have the scale of its others."""
+        if amount.scale is None:
+            return replace(amount, constant=amount.term.text)
+        for node in constants:
+            self._operator = "+" if isinstance(node, syntax.Assign) and node.op else "="
+            was_corrected = self.has_corrected
+            self._check_constants(node, amount)
+            self.has_corrected, self._operator = was_corrected, "="
         return amount
 
     @override
@@ -341,6 +406,10 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         """The bytes of a wide decimal have no scale of their own, and `price % 100` may count cents."""
         if left.is_wide or right.is_wide or (op == "%" and None in (left.scale, right.scale)):
             return Amount(join(op, left.term, right.term, None), is_open=True)
+        if (
+            op == "/" and tuple(right.term.text.split(".")) in self._parameters and not right.is_stored
+        ):  # it may convert the scale
+            right = Amount(right.term, is_open=True)
         is_beside_cast = self._has_cast and (left.is_open or right.is_open) and not (left.is_stored or right.is_stored)
         if op in ("+", "-") and is_beside_cast:
             return Amount(join(op, left.term, right.term, None), is_open=True)
@@ -379,27 +448,44 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         return is_near or super()._fits(amount, wanted)
 
     @override
+    def _scale_constant(self, amount: Amount, model: Amount) -> Amount:
+        """A constant that a variable holds is corrected where it is assigned."""
+        text = amount.term.text.lstrip("-")
+        origin = self._origins.pop(text, None) if amount.constant else None
+        if origin is None:
+            return super()._scale_constant(amount, model)
+        if isinstance(origin, syntax.Node):
+            correction = self._correct_constants(origin, origin, model)
+            amount = Amount(Term(correction.meant, RANKS["?"])) if correction else amount
+        else:
+            was_corrected = self.has_corrected
+            for node in origin:
+                self._check_constants(node, model)
+            self.has_corrected = was_corrected
+        return amount
+
+    @override
     def _to_stored(self, amount: Amount, model: Amount) -> Fraction | None:
         """Return the stored number for a constant that is probably none itself."""
-        if self._has_times or not (
-            amount.constant and len(amount.factors) == 1 and _NUMBER.fullmatch(amount.term.text)
-        ):
+        text, scale = amount.term.text, model.scale or 1
+        if self._has_times or not (amount.constant and len(amount.factors) == 1 and _NUMBER.fullmatch(text)):
             return None
-        is_rescaled = any(is_power(own / (model.scale or 1), 10) for own in list_scales(model) - {model.scale})
-        if not model.is_stored or model.scale in (None, 1) or is_rescaled:
-            return None
+        is_rescaled = any(is_power(own / scale, 10) for own in list_scales(model) - {scale})
         (size,) = amount.factors
-        stored = size * (model.scale or 1) * (-1 if self._is_negative(amount.term.text) else 1)
-        if self._operator in COMPARISONS:
-            return stored
-        rounds = size == Fraction(1, 2) and not self._is_sum_of_inputs(model.term)
-        if self._operator != "=" and (rounds or any(map(is_temperature, model.units))):
-            return None  # it rounds, or is an offset
-        is_behind_division = 1 / (2 * size) in model.factors  # as the 1 of `price / 2 + 1`, which rounds nothing
-        return None if size.denominator == 1 and size in self._stored_numbers and not is_behind_division else stored
+        if not model.is_stored or scale == 1 or is_rescaled or self._is_meant(size, text, model):
+            return None
+        self._reason = f"the constant {text} counts as a stored number, and so means {float(size / scale):.15g}"
+        return size * scale * (-1 if text.startswith("-") else 1)
 
-    def _is_negative(self, constant: str) -> bool:
-        return constant.startswith("-") != isinstance(self.text.constants.get(constant.lstrip("-")), syntax.Unary)
+    def _is_meant(self, size: Fraction, text: str, model: Amount) -> bool:
+        """Whether a constant rounds, is the offset of a temperature, or repeats the limit of a cast."""
+        if self._operator in COMPARISONS:
+            return False
+        rounds = _HALF.fullmatch(text) and not (self._is_in_round or self._is_sum_of_inputs(model.term))
+        if self._operator != "=" and (rounds or any(map(is_temperature, model.units))):
+            return True
+        is_behind_division = 1 / (2 * size) in model.factors  # as the 1 of `price / 2 + 1`, which rounds nothing
+        return size.denominator == 1 and size in self._stored_numbers and not is_behind_division
 
     def _is_sum_of_inputs(self, term: Term) -> bool:
         """Whether a term only adds fields, and so has no fraction of a stored number."""
@@ -419,11 +505,25 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         return dividend if re.fullmatch(r"\d+\.\d*", divisor.text) else join("*", dividend, Term("1.0"), None)
 
 
+def _list_roundings(body: syntax.Node) -> set[Fraction]:
+    """List the constants that may round a quotient of a program, whose divisor may have a name."""
+    nodes = list(walk_syntax(body))
+    named = {node.declarator.name: node.value for node in nodes if isinstance(node, syntax.InitDeclarator)}
+    for node in nodes:  # grows while it is walked
+        match node:
+            case syntax.Binary(op="/", right=syntax.Name(name=name)):
+                if isinstance(number := named.get(name), syntax.NumberLiteral):
+                    nodes.append(replace(node, right=number))
+    return {one for node in nodes for one in list_roundings(node)}
+
+
 def _list_results(node: syntax.Node) -> list[syntax.Expression]:
     """List the values among which an expression chooses."""
     match node:
         case syntax.Conditional():
             return [*_list_results(node.then), *_list_results(node.otherwise)]
+        case syntax.InitList():
+            return [one for item in node.items for one in _list_results(item.value)]
         case syntax.Conditionals():
             results = (*(result for _, result in node.alternatives), node.otherwise)
             return [one for result in results for one in _list_results(result)]

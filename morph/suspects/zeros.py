@@ -22,19 +22,20 @@ from ecode.analysis.slices import find_output_path
 from ecode.passes.count_loops import writes
 from ecode.typed import (
     AddressOf,
-    Arithmetic,
     Assign,
     Choice,
     Compare,
     CompoundAssign,
-    Convert,
+    Constant,
     CopyRecord,
     Element,
+    Expression,
     FieldOf,
     If,
     Local,
+    Logical,
     Loop,
-    Read,
+    Not,
     Statement,
     Typed,
     Variable,
@@ -51,10 +52,12 @@ from morph.refusals import LACKS_ELEMENTS, list_refusals
 from morph.stored_steps.fillings import find_fillings
 from morph.stored_steps.open_loops import (
     find_rounds,
+    is_count,
     list_input_bounds,
     list_moving_loops,
     to_constant,
     to_variable,
+    unconverted,
     varies,
 )
 from morph.stored_steps.padding import pad_with_nulls
@@ -84,10 +87,13 @@ def find_zeros(program: Program) -> Iterator[Path]:
     if not axes:
         return
     wholes, found, sources = list(_list_wholes(body)), set[Path](), Sources(body)
+    sizes: dict[str, int] = defaultdict(lambda: 1)  # one loop may pass all dimensions of a field
+    for axis in axes:
+        sizes[axis.path[0]] *= axis.length
 
     @cache
     def run(places: frozenset[str], value: int) -> Reach:
-        return find_indexes(body, max(axis.length for axis in axes), dict.fromkeys(places, value))
+        return find_indexes(body, max(sizes.values()), dict.fromkeys(places, value))
 
     for axis, own in axes.items():
         path = axis.path
@@ -141,12 +147,14 @@ def _may_leave_out(
     for write in own:
         loops = list_moving_loops(sources, write.entered, write.element)
         bounds = [bound for loop in loops for bound in _list_bounds(sources, loop, write)]
+        bounds += _list_lengths(sources, write)
         if _stores_count(sources, write, loops, bounds) if bounds else _passes_all(sources, axis, write, loops):
             return False
         places = (place for bound in bounds for place in sources.list_places(bound))
         counts.update(place_text(place) for place in places if not any(varies(loop, place) for loop in loops))
-        ends = {id(loop.condition) for loop in loops if _runs_to_end(loop, write, axis)}
-        bounded.append((write, [bound for bound in bounds if id(bound) not in ends]))
+        harmless = {id(loop.condition) for loop in loops if _runs_to_end(loop, write, axis)}
+        harmless |= {id(one.condition) for one in write.entered if isinstance(one, If) and _writes_in_both(one, own)}
+        bounded.append((write, [bound for bound in bounds if id(bound) not in harmless]))
     if sources.has_goto:
         return all(bounds for _, bounds in bounded)
     for count in (1, 0, 2, axis.length - 1) if counts else (0,):
@@ -167,6 +175,13 @@ def _list_bounds(sources: Sources, loop: Loop, write: _Write) -> list[Typed]:
     return [*list_input_bounds(sources, loop, write.entered), *filter(sources.list_places, filters)]
 
 
+def _list_lengths(sources: Sources, write: _Write) -> list[Typed]:
+    """List the tests of a length around a write outside any loop, as in `if (new.v_count > 1) old.a[1] = ...`."""
+    tests = [one.condition for one in write.entered if isinstance(one, If)]
+    is_unrolled = len(tests) == len(write.entered)
+    return [test for test in tests if is_unrolled and any(map(is_count, sources.list_places(test)))]
+
+
 def _steps_only_in(choice: If, loop: Loop, variable: Variable) -> bool:
     """Whether one branch alone changes a variable, as in `if (v[i] > 0) a[j++] = v[i];`."""
     assignments = (node for node in walk(loop) if isinstance(node, Assign | CompoundAssign))
@@ -174,6 +189,11 @@ def _steps_only_in(choice: If, loop: Loop, variable: Variable) -> bool:
     branches = ({id(node) for node in walk(branch)} for branch in (choice.then, choice.otherwise) if branch)
     is_step = all(isinstance(one, CompoundAssign) for one in steps)
     return bool(steps) and is_step and any(branch.issuperset(map(id, steps)) for branch in branches)
+
+
+def _writes_in_both(choice: If, own: Sequence[_Write]) -> bool:
+    elements = {id(write.element) for write in own}
+    return all(branch and not elements.isdisjoint(map(id, walk(branch))) for branch in (choice.then, choice.otherwise))
 
 
 def _passes_all(sources: Sources, axis: _Axis, write: _Write, loops: Sequence[Loop]) -> bool:
@@ -201,30 +221,27 @@ def _stores_count(sources: Sources, write: _Write, loops: Sequence[Loop], bounds
     inside = {node.at for loop in loops for node in walk(loop)}
     for counter in (node for part in (write.element.index, *bounds) for node in walk(part) if isinstance(node, Local)):
         counts.update(one.at for one in sources.find_assignments(counter) if one.at in inside)
-    assignments = (node for node in walk(sources.body) if isinstance(node, Assign) and not node.resizes)
+    assignments = (node for node in walk(sources.body) if isinstance(node, Assign | CompoundAssign))
     fields = (node for node in assignments if isinstance(node.place, FieldOf) and is_of_output(node.place))
-    others = (node for node in fields if not any(part is write.element for part in list_around(node.place)))
-    return any(not counts.isdisjoint(_list_copied(sources, node.value, set())) for node in others)
+    for node in (node for node in fields if not node.resizes and write.element not in list_around(node.place)):
+        if isinstance(node, CompoundAssign):
+            if node.at in inside and to_constant(node.value) == 1:
+                return True
+        elif _tells_count(sources, node.value, counts):
+            return True
+    return False
 
 
-def _list_copied(sources: Sources, value: Typed, followed: set[int]) -> Iterator[str | int]:
-    """List the places, and the offsets of the assignments, whose number a value keeps, limits or scales."""
-    parts: Sequence[Typed] = ()
-    match value:
-        case Read(place=Local() as variable):
-            parts = [one for one in sources.find_assignments(variable) if one.at not in followed]
-            followed.update(one.at for one in parts)
-            yield from (one.at for one in parts)
-        case Read():
-            yield place_text(value.place)
-        case Convert() | Assign():
-            parts = [value.value]
-        case Choice():
-            parts = value.then, value.otherwise
-        case Arithmetic(op="+" | "-" | "*" | "/") if any(to_constant(one) for one in (value.left, value.right)):
-            parts = value.left, value.right
-    for part in parts:
-        yield from _list_copied(sources, part, followed)
+def _tells_count(sources: Sources, value: Expression, counts: set[str | int]) -> bool:
+    """Whether a value is a number that comes from one of some places or assignments, and from no other element."""
+    match unconverted(value):
+        case Compare() | Logical() | Not() | Choice(then=Constant(), otherwise=Constant()):
+            return False
+    places = sources.list_places(value)
+    others = (place for place in places if place_text(place) not in counts and not is_count(place))
+    if any(isinstance(part, Element) for place in others for part in list_around(place)):
+        return False
+    return not counts.isdisjoint((*map(place_text, places), *(given.at for given in sources.list_values(value))))
 
 
 def _list_unmended(program: Program, axis: _Axis) -> set[int]:
@@ -235,4 +252,4 @@ def _list_unmended(program: Program, axis: _Axis) -> set[int]:
     before, after = (find_fillings(one).get(axis.path) for one in (program, mended))
     if before is None or after is None or not after.sets_marks:
         return indexes
-    return indexes - before.unwritten if before.open_writes and not (before.is_open or before.sets_marks) else set()
+    return set() if before.is_open or before.sets_marks or before.nulls else indexes - before.unwritten

@@ -2,6 +2,7 @@
 
 import json
 import re
+from dataclasses import replace
 from datetime import UTC, datetime
 from decimal import Decimal
 
@@ -73,6 +74,13 @@ MORE_WRONG = [
     (MONEY, "old.x = new.price * 1.25 > 100 ? 0 : new.price;", Decimal("1.5")),
     (MONEY, "old.x = (new.price + new.weight) / 2 + 1;", Decimal("2.75")),
     (MONEY, "old.x = new.price > 100 ? 0 : 4.99;", Decimal("4.99")),
+    (MONEY, "old.x = new.price > (new.ok ? 50 : 100) ? 0 : new.price;", Decimal("1.5")),
+    (MONEY, "double tip; tip = 2.50; old.x = new.price + tip;", Decimal(4)),
+    (MONEY, "double tips[2] = {5.0, 2.5}; old.x = new.price + tips[new.ok];", Decimal(4)),
+    (MONEY, "double ship = new.price >= 50 ? 0 : 4.95; old.x = new.price + ship;", Decimal("6.45")),
+    (MONEY, "old.x = new.price * 0.02 + 0.50;", Decimal("0.53")),
+    (MONEY, "old.x = new.price + new.n * 0.10;", Decimal("5.5")),
+    ("int32", "old.x = new.price / new.weight > 0.5;", 1),
     (MONEY, "double tip = 1.5; old.x = new.price + tip;", Decimal(3)),
     (MONEY, "double least = -2.5; old.x = new.price > least ? -least : least;", Decimal("2.5")),
     (MONEY, "int cap = 100; old.x = new.price > cap ? cap : new.price;", Decimal("1.5")),
@@ -141,8 +149,11 @@ def test_evolve_refuses_a_program_and_the_line_in_the_hint_gives_what_was_meant(
         (MONEY, "old.x = (new.fee + 50) / 100;"),
         (MONEY, "old.x = new.price; if ((long) new.price > 10000) old.x = 10000;"),
         (MONEY, "old.x = new.price; if (new.price / 100 > 100 || new.price % 100 == 50) old.x = 0;"),
+        (MONEY, "int half = 50, k = 100; old.x = (new.fee + half) / k;"),
+        (MONEY, "double v = new.price * 1.19; v += 0.5; old.x = v;"),
+        (MONEY, "long k[2] = {1, 100}; old.x = new.fee / k[new.ok];"),
         (MONEY, "int cents = 100; old.x = new.fee / cents + new.n * cents;"),
-        (MONEY, "long least = 999999; if (new.price < least) least = new.price; old.x = least;"),
+        (MONEY, "long least = (long) 999999; if (new.price < least) least = new.price; old.x = least;"),
         (MONEY, "if (new.ok) old.x = new.price; else old.x = 0;"),
         (MONEY, "old.x = (long) (new.rate * 100);"),
         (MONEY, "old.x = new.rate * 100 + (new.rate < 0 ? -0.5 : 0.5);"),
@@ -386,3 +397,61 @@ def test_a_parameter_is_a_plain_number_unless_the_code_stores_a_decimal_in_it(tm
             for price in (2, 1, 3):
                 sales.submit({"price": Decimal(price)})
             assert [event.values["price"] for event in subscriber.events()] == prices
+
+
+@pytest.mark.parametrize(
+    ("text", "meant"),
+    [
+        ("long y = new.price; if (y > 1) y = 1; old.x = y;", "1"),
+        ("double f = new.price * 0.02; if (f < 1) f = 1; if (f > 10) f = 10; old.x = f;", "1"),
+        ("double tip = 1.5; if (new.n > 9) tip = 2.5; old.x = new.price + tip;", "4"),
+        ("long least = 9; if (new.price < least) least = new.price; old.x = least;", "1.5"),
+    ],
+)
+def test_the_entry_in_a_hint_corrects_each_constant_of_a_variable(tmp_path, text, meant):
+    write(tmp_path / "1.ffs", pbio.evolve(older(MONEY), NEW, program(text), strict=False), ROW)
+    with pytest.raises(pbio.PbioError, match="counts as a stored number") as caught:
+        read_x(tmp_path, MONEY)
+    assert read_x(tmp_path, MONEY, transforms=find_entries(caught.value)) == [Decimal(meant)]
+
+
+def test_rounding_a_decimal_is_doubted(tmp_path):
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE") as caught:
+        pbio.evolve(older(MONEY), NEW, changes={"x": "floor(price)"})
+    (meant,) = re.findall("did you mean '(.*?)'", str(caught.value))
+    write(tmp_path / "1.ffs", pbio.evolve(older(MONEY), NEW, changes={"x": meant}), ROW)
+    assert read_x(tmp_path, MONEY) == [Decimal(1)]
+
+
+def test_the_hint_for_a_comparison_with_a_float_is_exact(tmp_path):
+    write(tmp_path / "1.ffs", NEW, ROW | {"price": Decimal("19.99")})
+    text = "{ return input.price == input.rate; }"
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE") as caught:
+        pbio.read_arrow(tmp_path, filter=text)
+    assert pbio.read_arrow(tmp_path, filter=paste(text, caught.value.hint)).num_rows == 1
+
+
+def test_state_that_adds_decimals_starts_at_zero_or_has_a_cast(tmp_path):
+    sale = {"sale": {"price": MONEY}}
+    space = pbio.ChannelSpace.create(tmp_path)
+    sales = space.create_channel("sales", sale)
+    text = "{ state.sum += input.price; output.price = state.sum; return 1; }"
+    with pytest.raises(pbio.PbioError, match=r"the first value of state\.sum counts as a stored number"):
+        space.derive_channel("sums", sales, transform=text, type=sale, state={"sum": 500})
+    text = text.replace("+= ", "+= (long) ")
+    sums = space.derive_channel("sums", sales, transform=text, type=sale, state={"sum": 50000})
+    sales.submit({"price": Decimal("0.99")}, producer="till")
+    assert [event.values for event in sums.subscribe(start="earliest").events()] == [{"price": Decimal("500.99")}]
+
+
+def test_a_channel_that_an_earlier_release_derived_goes_on_through_a_doubted_step(tmp_path, monkeypatch):
+    old, new = {"sale": {"is_large": "int32"}}, {"sale": {"price": MONEY}}
+    space = pbio.ChannelSpace.create(tmp_path)
+    sales, derive = space.create_channel("sales", old), pbio.Modulator.to_derivation
+    with monkeypatch.context() as earlier:
+        earlier.setattr(pbio.Modulator, "to_derivation", lambda *a, **k: replace(derive(*a, **k), keeps_nulls=False))
+        large = space.derive_channel("large", sales, filter="{ return input.is_large; }")
+    shipped = pbio.evolve(old, new, "old.is_large = new.price > 10000;", strict=False)
+    space.evolve_channel("sales", shipped).submit([{"price": Decimal(50)}, {"price": Decimal(150)}])
+    events = large.subscribe({shipped: print}, start="earliest").events()
+    assert [event.values for event in events] == [{"price": Decimal(150)}]

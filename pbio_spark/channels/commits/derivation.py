@@ -278,7 +278,7 @@ def _check(value: Any, path: str, depth: int = 0, *, may_be_empty: bool = False)
                     _wrong(path, f"has both a list {name!r} and {name}_count, which is its length")
                 _check(one, f"{path}.{name}" if path else name, depth + 1, may_be_empty=may_be_empty)
         case _:
-            _wrong(path, f"is a {type(value).__name__}; use numbers, strings, lists and mappings")
+            _wrong(path, f"is a {type(value).__name__}; use integers, floats, strings, lists and mappings")
 
 
 def _kind(value: Any) -> Any:

@@ -5,13 +5,14 @@ from __future__ import annotations
 import hashlib
 import json
 import logging
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ecode.support.suggest import did_you_mean
 from morph.suspects.find import check_text, check_values
+from morph.units import Path
 from pbio_spark.base.doubts import Strict, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.quantities import Duration, span_to_microseconds
@@ -35,6 +36,7 @@ from pbio_spark.channels.presence.subscribers import ANONYMOUS, new_anonymous
 from pbio_spark.channels.presence.watch import watch, watch_parent
 from pbio_spark.channels.types import channel_format
 from pbio_spark.channels.version_hints import naming_seen_version
+from pbio_spark.engine.reading.request import PARAMETERS, STATE
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore, stored_format
 from pbio_spark.formats.suspects import suspects_to_doubts
@@ -132,9 +134,14 @@ class Control:
         for form in load_versions(parent.lineage, self.formats).formats if parent.later else ():
             for doubt in list_step_doubts(code, seen, form, parent.lineage, self.formats):
                 report_doubt(doubt, self.strict, log=log)
+        blocks = {PARAMETERS: checked.derivation.parameters, STATE: checked.derivation.state}
+        started = tuple(_list_started({name: block.first_values for name, block in blocks.items()}))
         for what, program in checked.programs.items():
             others = tuple(other for other in checked.programs.values() if other is not program)
-            suspects = (*check_text(what, getattr(modulator, what) or ""), *check_values(what, program, others))
+            suspects = (
+                *check_text(what, getattr(modulator, what) or ""),
+                *check_values(what, program, others, started),
+            )
             for doubt in suspects_to_doubts(suspects):
                 report_doubt(doubt, self.strict, log=log)
 
@@ -488,3 +495,14 @@ def making(derivation: Derivation | None) -> object:
         return None
     parameters = replace(derivation.parameters, text="")
     return replace(derivation, parameters=parameters, max_cost=0, max_traps=0, keeps_nulls=False)
+
+
+def _list_started(value: object, place: Path = ()) -> Iterator[Path]:
+    """List the places in the values of a block that have a number other than zero."""
+    match value:
+        case dict():
+            yield from (one for name, own in value.items() for one in _list_started(own, (*place, name)))
+        case list():
+            yield from dict.fromkeys(one for own in value for one in _list_started(own, place))
+        case int() | float() if value:
+            yield place

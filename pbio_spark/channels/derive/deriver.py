@@ -223,7 +223,12 @@ class Deriver:
         return step
 
     def _check_steps(self, stage: Stage, form: Format) -> None:
-        """Events that would reach the code through a doubtful step are rejected, so its readers learn of a gap."""
+        """Events that would reach the code through a doubtful step are rejected, so its readers learn of a gap.
+
+        Code that was stored before release 2.0 goes on as it was, since no hint could bring back its rejected events.
+        """
+        if stage.reads_zero:
+            return
         code = f"{stage.filter or ''} {stage.transform or ''}"
         for doubt in list_step_doubts(code, stage.input, form, stage.lineage, self._formats):
             if resolve_strict(self._strict):

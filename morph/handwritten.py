@@ -49,7 +49,7 @@ from morph.effects import parameter_type, program_to_dependences
 from morph.refusals import find_refusal_at
 from morph.units import Path, overlaps
 
-_GENERATED_VARIABLE = re.compile(r"(?:[iv]\d+|length)_*")
+GENERATED_VARIABLE = re.compile(r"(?:[iv]\d+|length)_*")
 
 
 @lru_cache(maxsize=1 << 10)
@@ -154,7 +154,7 @@ def _tests_all(program: Program, nodes: Iterable[Typed], slots: set[Slot]) -> bo
 def _is_handwritten(program: Program, node: Typed) -> bool:
     match node:
         case Local():
-            return not _GENERATED_VARIABLE.fullmatch(node.variable.name)
+            return not GENERATED_VARIABLE.fullmatch(node.variable.name)
         case Declare():
             return bool(node.values)
         case Read():

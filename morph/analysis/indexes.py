@@ -59,12 +59,10 @@ class Reach(NamedTuple):
     Attributes:
         indexes: by the `id` of each `Element` that is reached. None stands for any value.
         undecided: the `id` of each condition at which both ways were taken.
-        is_kept: whether the program may end otherwise than by `return 0`.
     """
 
     indexes: Mapping[int, set[int | None]]
     undecided: set[int]
-    is_kept: bool
 
 
 def find_indexes(body: Statement, longest: int, given: Mapping[str, int] | None = None) -> Reach:
@@ -76,7 +74,7 @@ def find_indexes(body: Statement, longest: int, given: Mapping[str, int] | None 
     run = _Run(longest, pointed_variables(body), given or {})
     if not any(isinstance(node, Goto) for node in walk(body)):
         run.follow(body)
-    return Reach(run.indexes, run.undecided, run.has_returned or run.known is not None)
+    return Reach(run.indexes, run.undecided)
 
 
 def _join(*ways: _Known) -> _Known:
@@ -106,7 +104,6 @@ class _Run:
     broken: _Known = None
     continued: _Known = None
     undecided: set[int] = field(default_factory=set)
-    has_returned: bool = False
     rounds: int = 0
 
     def follow(self, node: Typed | None) -> int | None:
@@ -148,7 +145,7 @@ class _Run:
             case Loop():
                 self._repeat(node)
             case Return():
-                self.has_returned |= self.follow(node.value) != 0
+                self.follow(node.value)
                 self.known = None
             case Break():
                 self.broken, self.known = _join(self.broken, self.known), None

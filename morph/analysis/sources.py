@@ -1,9 +1,9 @@
-"""`Sources`: the assignments whose values a variable may hold where it is read, and the places that those read.
+"""`ValueSources`: the assignments whose values a variable may hold where it is read, and the places that those read.
 
 >>> import ecode
 >>> tree = ecode.compile("{ int i = 1, j; i = 2; if (j) i = 3; j = i; i = 4; }", [], None).checked
 >>> (read,) = (node for node in walk(tree.body) if isinstance(node, Local) and node.at == 41)
->>> [assignment.value.value for assignment in Sources(tree.body).find_assignments(read)]
+>>> [assignment.value.value for assignment in ValueSources(tree.body).find_assignments(read)]
 [2, 3]
 """
 
@@ -35,7 +35,7 @@ type _Held = dict[Variable, dict[int, Assignment]]
 """For each variable, its assignments by their offsets. Branches share these dictionaries, so none is changed."""
 
 
-class Sources:
+class ValueSources:
     """Follows the variables of a program once, in the order of its statements."""
 
     def __init__(self, body: Statement) -> None:

@@ -132,6 +132,24 @@ class ScaleFollower(ABC):
         self._has_times = has_times
         self.has_corrected = self.has_other_units = False
         self.unscaled = ""
+        self._sums: dict[int, Fraction | None] = {}
+        """For the offsets of the sums that are the whole value of a field, its scale."""
+        self._result_scale: Fraction | None = None
+        """The same for the operation that is being applied."""
+
+    def note_sums(self, value: syntax.Expression, wanted: Amount) -> None:
+        """Note that a value fills a field. No factor in its outermost sums then leaves the scale of that field."""
+        parts: list[syntax.Expression] = []
+        match value:
+            case syntax.Binary(op="+" | "-"):
+                self._sums[value.at] = wanted.scale
+                parts += value.left, value.right
+            case syntax.Conditional():
+                parts += value.then, value.otherwise
+            case syntax.Call(function=syntax.Name(name=name)) if name in ROUNDINGS:
+                parts += value.arguments
+        for part in parts:
+            self.note_sums(part, wanted)
 
     @abstractmethod
     def read(self, node: syntax.Expression) -> Amount:
@@ -140,7 +158,10 @@ class ScaleFollower(ABC):
     def follow(self, node: syntax.Expression) -> Amount:
         match node:
             case syntax.Binary():
-                return self._apply(node.op, self.follow(node.left), self.follow(node.right))
+                operands = self.follow(node.left), self.follow(node.right)
+                self._result_scale = self._sums.get(node.at)
+                amount, self._result_scale = self._apply(node.op, *operands), None
+                return amount
             case syntax.Operations():
                 steps = ((step.op, self.follow(step.operand)) for step in node.rest)
                 return reduce(lambda left, step: self._apply(step[0], left, step[1]), steps, self.follow(node.first))
@@ -244,9 +265,13 @@ class ScaleFollower(ABC):
         is_rescaled = any(is_power(factor, 10) for factor in model.factors)
         return value * scale if is_meant and not is_rescaled and (value * scale).denominator == 1 else None
 
+    def _keeps_scale(self, model: Amount) -> bool:
+        """Whether the factors of a decimal convert nothing, as in `price * 15 / 100 + 5` for a field like `price`."""
+        return not self._has_times and self._result_scale == model.scale != 1
+
     def _lacks_scale(self, constant: Amount, model: Amount) -> bool:
         """Whether neither side has the factor between a constant and a stored number, as `5 * 100` or `price / 100`."""
-        if not model.is_stored or self._fits(model, Amount(Term(""), _ONE)):
+        if not model.is_stored or (self._fits(model, Amount(Term(""), _ONE)) and not self._keeps_scale(model)):
             return False
         return len(constant.factors) < 2 or not self._fits(replace(constant, is_stated=True), model)
 
@@ -344,7 +369,8 @@ class _ExpressionFollower(ScaleFollower):
         return None if is_rounding and self.spares_roundings else super()._to_stored(amount, model)
 
     def correct(self, target: Field) -> str:
-        result, wanted = self.follow(self._reader.tree), self.measure(Term("", field=target))
+        self.note_sums(self._reader.tree, wanted := self.measure(Term("", field=target)))
+        result = self.follow(self._reader.tree)
         self._check_alike([result, wanted])
         if self._counts_last_digits(result, target):
             wanted = replace(wanted, scale=result.scale)

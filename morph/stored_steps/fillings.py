@@ -26,6 +26,7 @@ from ecode.typed import (
     Parameter,
     Place,
     Read,
+    Return,
     Typed,
     Unset,
     Variable,
@@ -39,8 +40,9 @@ from morph.analysis.indexes import find_indexes
 from morph.analysis.marks import find_marked, find_tested
 from morph.analysis.pointees import without_pointees
 from morph.analysis.slots import list_prefixes
-from morph.analysis.sources import Sources
+from morph.analysis.sources import ValueSources
 from morph.effects import parameter_type
+from morph.handwritten import GENERATED_VARIABLE
 from morph.stored_steps.open_loops import OpenLoop, find_open_loop, to_constant, to_variable
 from morph.twins import list_fixed_arrays
 from morph.units import Path, overlaps
@@ -82,6 +84,7 @@ class Filling:
         nans: the offsets of the loops that pad it with NaN.
         sets_marks: whether the program makes elements null itself.
         open_writes: the writes in open loops.
+        fork: for a field of the record itself, the offset of a statement that may pass by its first write.
         has_values: whether one of those writes more than a constant. Beside flags, the zeros may be meant.
         has_other_uses: whether the program also writes the array elsewhere, or reads it.
     """
@@ -93,6 +96,7 @@ class Filling:
     nans: list[int] = field(default_factory=list)
     sets_marks: bool = False
     open_writes: list[tuple[Site, OpenLoop]] = field(default_factory=list)
+    fork: int | None = None
     has_values: bool = False
     has_other_uses: bool = False
 
@@ -111,7 +115,7 @@ def find_fillings(program: Program) -> Mapping[Path, Filling]:
     body = without_pointees(program.checked.body)
     fillings = {path: Filling(length, set(range(length))) for path, length in lengths.items()}
     indexes = cache(lambda: find_indexes(body, max(lengths.values())).indexes)
-    finder = _Finder(program, Sources(program.checked.body), fillings, written, indexes)
+    finder = _Finder(program, ValueSources(program.checked.body), fillings, written, indexes)
     finder.visit(body, {}, 0)
     read = {field_path(node.place) for node in walk(body) if isinstance(node, Read) and is_of_output(node.place)}
     for path in (path for path in fillings if overlaps(path, read)):
@@ -124,11 +128,13 @@ class _Finder:
     """`written` has the place of each assignment as its text names it, which may be a variable for a pointer."""
 
     program: Program
-    sources: Sources
+    sources: ValueSources
     fillings: Mapping[Path, Filling]
     written: Mapping[int, Place]
     find_indexes: Callable[[], Mapping[int, set[int | None]]]
     _entered: list[Loop | If] = field(default_factory=list)
+    _returning: int | None = None
+    """The offset of the first outermost loop or `if` with a `return`."""
 
     def visit(self, node: Typed, loops: _Counters, branch: int) -> None:
         """Note the writes of a statement.
@@ -167,6 +173,8 @@ class _Finder:
                 self._note_write(copy, loops, branch)
             case _:
                 self._note_unknown(node)
+                if isinstance(node, Return) and self._entered and self._returning is None:
+                    self._returning = self._entered[0].at
 
     def _find_bound(self, loop: Loop) -> Iterator[tuple[Variable, int]]:
         match loop.condition:
@@ -238,6 +246,9 @@ class _Finder:
             if isinstance(place, Element) and isinstance(array, FieldOf) and field_path(array) in self.fillings:
                 filling, site = self.fillings[field_path(array)], Site(start, array.at, start)
                 index, counter = to_constant(place.index), to_variable(place.index)
+                is_generated = counter and GENERATED_VARIABLE.fullmatch(counter.name)
+                if isinstance(array.record, Parameter) and not (filling.fork or is_generated):
+                    filling.fork = self._find_fork(start)
                 if open_loop := find_open_loop(self.sources, self._entered, place):
                     filling.open_writes.append((site, open_loop))
                     filling.has_values |= self._has_value(assignment, counter)
@@ -245,10 +256,7 @@ class _Finder:
                     filling.has_other_uses = True
                 if index is not None:
                     filling.unwritten.discard(index)
-                    if self._entered and isinstance(array.record, Parameter):  # it is there in each branch
-                        filling.sites.setdefault(0, replace(site, around=self._entered[0].at))
-                    else:
-                        filling.sites.setdefault(branch, site)
+                    filling.sites.setdefault(branch, site)
                 elif counter is not None and counter in loops:
                     bound, loop, outer = loops[counter]
                     is_plain = _FROM_ZERO.match(self.program.source, loop.at)
@@ -265,6 +273,12 @@ class _Finder:
                 else:
                     filling.unwritten.clear()
             place = place.array if isinstance(place, Element) else place.record
+
+    def _find_fork(self, start: int) -> int | None:
+        """Find the first outermost statement by which the program may pass by a write."""
+        if self._returning is not None and self._returning < start:
+            return self._returning
+        return self._entered[0].at if any(isinstance(one, If) for one in self._entered) else None
 
     def _has_value(self, write: Assign | CopyRecord, counter: Variable | None) -> bool:
         """Whether a write is no constant, or one that the element of its round has chosen."""

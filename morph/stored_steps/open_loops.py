@@ -38,7 +38,7 @@ from ecode.typed import (
 )
 from ecode.types import Array
 from morph.analysis.place_slots import list_around
-from morph.analysis.sources import Sources
+from morph.analysis.sources import ValueSources
 from morph.places import member
 
 
@@ -58,7 +58,7 @@ class OpenLoop(NamedTuple):
     guard: str
 
 
-def find_open_loop(sources: Sources, entered: Sequence[Loop | If], element: Element) -> OpenLoop | None:
+def find_open_loop(sources: ValueSources, entered: Sequence[Loop | If], element: Element) -> OpenLoop | None:
     """Find the open loop that writes an element, if it passes only that array, and does so only once.
 
     Args:
@@ -75,8 +75,7 @@ def find_open_loop(sources: Sources, entered: Sequence[Loop | If], element: Elem
     is_repeated = any(outer.at < loop.at and not _counts_any(outer, choosing) for outer in loops)
     if is_repeated or any(writes([loop], variable) for variable in choosing):
         return None
-    skips = (test for test, jump in _list_jumps(loop.body) if isinstance(jump, Continue))
-    may_skip = not (all(_is_bound(sources, loop, test) for test in skips) or writes([loop.body], counter))
+    may_skip = not (all(_is_bound(sources, loop, test) for test in list_skips(loop)) or writes([loop.body], counter))
     branch = loop.body.at if may_skip else None
     for choice in (inner for inner in entered if isinstance(inner, If) and inner.at > loop.at):
         if _is_bound(sources, loop, choice.condition):
@@ -87,7 +86,7 @@ def find_open_loop(sources: Sources, entered: Sequence[Loop | If], element: Elem
     return OpenLoop(loop.at, counter.name, branch, " && ".join(bounds)) if all(bounds) else None
 
 
-def list_moving_loops(sources: Sources, entered: Sequence[Loop | If], element: Element) -> list[Loop]:
+def list_moving_loops(sources: ValueSources, entered: Sequence[Loop | If], element: Element) -> list[Loop]:
     """List the loops that change the index of an element. An index that elements of the input choose has none."""
     if _reads_elements(sources, element.index):
         return []
@@ -110,14 +109,13 @@ def _is_variable(node: Typed, variable: Variable) -> bool:
     return isinstance(node, Local) and node.variable is variable
 
 
-def list_input_bounds(sources: Sources, loop: Loop, entered: Sequence[Loop | If]) -> list[Expression]:
+def list_input_bounds(sources: ValueSources, loop: Loop, entered: Sequence[Loop | If]) -> list[Expression]:
     """List the conditions by which the input ends a loop, or the rounds in which it reaches a statement."""
-    jumps = list(_list_jumps(loop.body))
     ends = [
         None if find_rounds(sources, loop) else loop.condition,
-        *(test for test, jump in jumps if not isinstance(jump, Continue)),
+        *(test for test, jump in _list_jumps(loop.body) if not isinstance(jump, Continue)),
     ]
-    tests = [test for test, jump in jumps if isinstance(jump, Continue)]
+    tests = list_skips(loop)
     tests += (inner.condition for inner in entered if isinstance(inner, If) and inner.at > loop.at)
     return [
         *(end for end in ends if end and sources.list_places(end)),
@@ -125,7 +123,7 @@ def list_input_bounds(sources: Sources, loop: Loop, entered: Sequence[Loop | If]
     ]
 
 
-def find_rounds(sources: Sources, loop: Loop) -> tuple[Variable, range] | None:
+def find_rounds(sources: ValueSources, loop: Loop) -> tuple[Variable, range] | None:
     """Find the counter of a loop such as `for (i = 0; i < 4; i++)`, and its values."""
     match loop.condition, loop.step:
         case (
@@ -138,12 +136,17 @@ def find_rounds(sources: Sources, loop: Loop) -> tuple[Variable, range] | None:
     return None
 
 
+def list_skips(loop: Loop) -> list[Expression]:
+    """List the conditions around each `continue` of a loop."""
+    return [test for test, jump in _list_jumps(loop.body) if isinstance(jump, Continue)]
+
+
 def _list_jumps(
     node: Typed, tests: tuple[Expression, ...] = (), *, is_inner: bool = False
 ) -> Iterator[tuple[Expression, Typed]]:
-    """List the jumps out of a round, once with each condition around them. `return 0` drops the record."""
+    """List the jumps out of a round, once with each condition around them."""
     is_own = isinstance(node, Break | Continue) and not is_inner
-    if is_own or (isinstance(node, Return) and not (node.value and to_constant(node.value) == 0)):
+    if is_own or isinstance(node, Return):
         yield from ((test, node) for test in tests)
     for child in children(node):
         around = (*tests, node.condition) if isinstance(node, If) else tests
@@ -184,7 +187,7 @@ def _counts_any(loop: Loop, variables: set[Variable]) -> bool:
     return any(loop.step and writes([loop.step], variable) for variable in variables)
 
 
-def _is_bound(sources: Sources, loop: Loop, condition: Expression) -> bool:
+def _is_bound(sources: ValueSources, loop: Loop, condition: Expression) -> bool:
     """Whether a condition orders what a loop counts and a number of the input that is the same in each round."""
     tests = (node for node in walk(condition) if isinstance(node, Compare) and node.op not in ("==", "!="))
     return any(
@@ -192,7 +195,7 @@ def _is_bound(sources: Sources, loop: Loop, condition: Expression) -> bool:
     )
 
 
-def _only_counts(sources: Sources, loop: Loop, value: Typed, followed: set[int]) -> bool:
+def _only_counts(sources: ValueSources, loop: Loop, value: Typed, followed: set[int]) -> bool:
     """Whether a value follows the rounds of a loop as a position does, such as `2 * i + j`, or stays the same."""
     match value:
         case _ if not varies(loop, value):
@@ -218,7 +221,7 @@ def varies(loop: Loop, value: Typed) -> bool:
     return any(isinstance(node, Local) and writes([loop], node.variable) for node in walk(value))
 
 
-def _reads_elements(sources: Sources, value: Typed) -> bool:
+def _reads_elements(sources: ValueSources, value: Typed) -> bool:
     """Whether a value comes from an element of the input. The length of an inner list is none."""
     places = (place for place in sources.list_places(value) if is_of_input(place) and not is_count(place))
     return any(isinstance(part, Element) for place in places for part in list_around(place))

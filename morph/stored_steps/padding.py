@@ -30,7 +30,7 @@ from ecode.syntax.lexer import Lexeme, Lexer
 from ecode.typed import Assign, Element, walk
 from ecode.typed.walking import is_null_number, is_of_output
 from ecode.types import INT32, STRING, Array, Field, Pointer, Record, without_pointers
-from morph.analysis.sources import Sources
+from morph.analysis.sources import ValueSources
 from morph.effects import parameter_type
 from morph.places import member
 from morph.refusals import LACKS_ELEMENTS, TRAP, remark
@@ -48,7 +48,7 @@ type _Edit = tuple[int, int, str]
 def list_padded(program: Program) -> frozenset[Path]:
     """List the fixed arrays in which a program, mended or not, gives some elements no value, or `NULL`."""
     arrays = list_fixed_arrays(parameter_type(program, Mode.OUT)) if "NULL" in program.source else {}
-    sources, paths = Sources(program.checked.body) if arrays else None, set[Path]()
+    sources, paths = ValueSources(program.checked.body) if arrays else None, set[Path]()
     for node in walk(program.checked.body):
         if sources and isinstance(node, Assign) and isinstance(node.place, Element) and is_of_output(node.place):
             parts = (part for value in sources.list_values(node.value) for part in walk(value))
@@ -97,7 +97,10 @@ def _list_edits(program: Program, path: Path, marks: str | None, filling: Fillin
     if marks and filling.is_open:
         yield from _mark_unreached(program, marks, filling)
         return
-    for site in filling.sites.values() if filling.unwritten else ():
+    sites = list(filling.sites.values()) if filling.unwritten else []
+    if marks and filling.fork:
+        sites = [replace(site, around=filling.fork) for site in sites[:1]]
+    for site in sites:
         holder = _spell_holder(text, site)
         if marks is None:
             array = member(holder, path[-1])
@@ -122,7 +125,10 @@ def _mark_unreached(program: Program, name: str, filling: Filling) -> Iterator[_
         nulling = f"for ({_COUNTER} = 0; {_COUNTER} < {length}; {_COUNTER}++) {marks}[{_COUNTER}] = 1;"
         clearing = f"if ({index} >= 0 && {index} < {length}) {marks}[{index}] = 0;"
         guard = f"if ({loop.guard}) " * bool(loop.guard)
-        before |= {(loop.at, f"long {_COUNTER}; {guard}{nulling}"), (site.statement, clearing)}
+        before |= {
+            (min(filling.fork or loop.at, loop.at), f"long {_COUNTER}; {guard}{nulling}"),
+            (site.statement, clearing),
+        }
         before |= {(loop.branch, guard + clearing)} if loop.branch else set()
     for start, statement in sorted(before):
         end = _find_end(program, start)

@@ -254,6 +254,8 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         if isinstance(node, syntax.Assign) and node.op in ("+", "-"):
             earlier, value = self.find_writes(place), node.value
         self.has_corrected = self._has_cast = False
+        if place in self.outputs:
+            self.note_sums(value, self._measure_field(self.outputs[place], ""))
         amount = self.follow(value)
         is_product = isinstance(value, syntax.Binary) and value.op in ("*", "/")
         if self.loops and place and is_product and self.reads(value, place):  # once for each round
@@ -471,6 +473,7 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         if self._has_times or not (amount.constant and len(amount.factors) == 1 and _NUMBER.fullmatch(text)):
             return None
         is_rescaled = any(is_power(own / scale, 10) for own in list_scales(model) - {scale})
+        is_rescaled &= not self._keeps_scale(model)
         (size,) = amount.factors
         if not model.is_stored or scale == 1 or is_rescaled or self._is_meant(size, text, model):
             return None

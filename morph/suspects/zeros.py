@@ -47,7 +47,7 @@ from ecode.typed.walking import innermost_field, is_of_output
 from ecode.types import CHAR, STRING, Array, Pointer
 from morph.analysis.indexes import Reach, find_indexes
 from morph.analysis.place_slots import list_around
-from morph.analysis.sources import Sources
+from morph.analysis.sources import ValueSources
 from morph.refusals import LACKS_ELEMENTS, list_refusals
 from morph.stored_steps.fillings import find_fillings
 from morph.stored_steps.open_loops import (
@@ -55,6 +55,7 @@ from morph.stored_steps.open_loops import (
     is_count,
     list_input_bounds,
     list_moving_loops,
+    list_skips,
     to_constant,
     to_variable,
     unconverted,
@@ -86,7 +87,7 @@ def find_zeros(program: Program) -> Iterator[Path]:
         axes[axis].append(write)
     if not axes:
         return
-    wholes, found, sources = list(_list_wholes(body)), set[Path](), Sources(body)
+    wholes, found, sources = list(_list_wholes(body)), set[Path](), ValueSources(body)
     sizes: dict[str, int] = defaultdict(lambda: 1)  # one loop may pass all dimensions of a field
     for axis in axes:
         sizes[axis.path[0]] *= axis.length
@@ -134,7 +135,11 @@ def _list_wholes(body: Statement) -> Iterator[Path]:
 
 
 def _may_leave_out(
-    sources: Sources, axis: _Axis, own: Sequence[_Write], needed: set[int], run: Callable[[frozenset[str], int], Reach]
+    sources: ValueSources,
+    axis: _Axis,
+    own: Sequence[_Write],
+    needed: set[int],
+    run: Callable[[frozenset[str], int], Reach],
 ) -> bool:
     """Whether the writes along an axis may miss a needed index, and the record does not say how many.
 
@@ -161,34 +166,40 @@ def _may_leave_out(
         reach = run(frozenset(counts), count)
         sure = (write for write, bounds in bounded if reach.undecided.isdisjoint(map(id, bounds)))
         reached = {index for write in sure for index in reach.indexes.get(id(write.element), ())}
-        is_tried = reach.is_kept and (reached or any(bounds for _, bounds in bounded))
+        is_tried = reached or any(bounds for _, bounds in bounded)
         if is_tried and None not in reached and not reached >= needed:
             return True
     return False
 
 
-def _list_bounds(sources: Sources, loop: Loop, write: _Write) -> list[Typed]:
+def _list_bounds(sources: ValueSources, loop: Loop, write: _Write) -> list[Typed]:
     """List the conditions by which the input ends the elements that a write reaches, or holds back its index."""
-    indexes = [node.variable for node in walk(write.element.index) if isinstance(node, Local)]
-    choices = (one for one in write.entered if isinstance(one, If) and one.at > loop.at)
-    filters = (one.condition for one in choices if any(_steps_only_in(one, loop, index) for index in indexes))
+    filters: list[Expression] = []
+    for index in (node.variable for node in walk(write.element.index) if isinstance(node, Local)):
+        if steps := _list_steps(loop, index):
+            choices = (one for one in write.entered if isinstance(one, If) and one.at > loop.at)
+            branches = ((one.condition, branch) for one in choices for branch in (one.then, one.otherwise) if branch)
+            filters += (test for test, branch in branches if steps.issubset(map(id, walk(branch))))
+            filters += list_skips(loop) if steps.issubset(map(id, walk(loop.body))) else ()
     return [*list_input_bounds(sources, loop, write.entered), *filter(sources.list_places, filters)]
 
 
-def _list_lengths(sources: Sources, write: _Write) -> list[Typed]:
+def _list_lengths(sources: ValueSources, write: _Write) -> list[Typed]:
     """List the tests of a length around a write outside any loop, as in `if (new.v_count > 1) old.a[1] = ...`."""
     tests = [one.condition for one in write.entered if isinstance(one, If)]
     is_unrolled = len(tests) == len(write.entered)
     return [test for test in tests if is_unrolled and any(map(is_count, sources.list_places(test)))]
 
 
-def _steps_only_in(choice: If, loop: Loop, variable: Variable) -> bool:
-    """Whether one branch alone changes a variable, as in `if (v[i] > 0) a[j++] = v[i];`."""
-    assignments = (node for node in walk(loop) if isinstance(node, Assign | CompoundAssign))
-    steps = [node for node in assignments if isinstance(node.place, Local) and node.place.variable is variable]
-    branches = ({id(node) for node in walk(branch)} for branch in (choice.then, choice.otherwise) if branch)
-    is_step = all(isinstance(one, CompoundAssign) for one in steps)
-    return bool(steps) and is_step and any(branch.issuperset(map(id, steps)) for branch in branches)
+def _list_steps(loop: Loop, variable: Variable) -> set[int]:
+    """List the `id` of each assignment to a variable in a loop, if they all only move it on, as `j++` does."""
+
+    def is_variable(node: Typed) -> bool:
+        return isinstance(node, Local) and node.variable is variable
+
+    steps = [node for node in walk(loop) if isinstance(node, Assign | CompoundAssign) and is_variable(node.place)]
+    moves_on = all(isinstance(one, CompoundAssign) or any(map(is_variable, walk(one.value))) for one in steps)
+    return set(map(id, steps)) if moves_on else set()
 
 
 def _writes_in_both(choice: If, own: Sequence[_Write]) -> bool:
@@ -196,7 +207,7 @@ def _writes_in_both(choice: If, own: Sequence[_Write]) -> bool:
     return all(branch and not elements.isdisjoint(map(id, walk(branch))) for branch in (choice.then, choice.otherwise))
 
 
-def _passes_all(sources: Sources, axis: _Axis, write: _Write, loops: Sequence[Loop]) -> bool:
+def _passes_all(sources: ValueSources, axis: _Axis, write: _Write, loops: Sequence[Loop]) -> bool:
     """Whether a plain loop passes each index, so that its rounds need not be followed."""
     counter, rounds = (loops and find_rounds(sources, loops[-1])) or (None, range(0))
     return counter is to_variable(write.element.index) and 0 in rounds and axis.length - 1 in rounds
@@ -212,7 +223,7 @@ def _runs_to_end(loop: Loop, write: _Write, axis: _Axis) -> bool:
     return False
 
 
-def _stores_count(sources: Sources, write: _Write, loops: Sequence[Loop], bounds: Sequence[Typed]) -> bool:
+def _stores_count(sources: ValueSources, write: _Write, loops: Sequence[Loop], bounds: Sequence[Typed]) -> bool:
     """Whether a field of the output has a bound or the last index, as the count beside a buffer does."""
     places = [place for bound in bounds for place in sources.list_places(bound)]
     if any(map(find_output_path, places)):
@@ -232,7 +243,7 @@ def _stores_count(sources: Sources, write: _Write, loops: Sequence[Loop], bounds
     return False
 
 
-def _tells_count(sources: Sources, value: Expression, counts: set[str | int]) -> bool:
+def _tells_count(sources: ValueSources, value: Expression, counts: set[str | int]) -> bool:
     """Whether a value is a number that comes from one of some places or assignments, and from no other element."""
     match unconverted(value):
         case Compare() | Logical() | Not() | Choice(then=Constant(), otherwise=Constant()):

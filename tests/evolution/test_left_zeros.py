@@ -40,6 +40,8 @@ def evolve(type_, code, **options):
         (ROW, f"{EACH} old.a[i] = new.v[i]; j = old.a[2];", [5, 0, 0]),
         (ROW, "for (j = 0; j < 2; j++) for (i = j; i < j + new.v_count; i++) old.a[i] = 7;", [7, 7, 0]),
         (ROW, f"{EACH} old.a[i] = 1;", [1, 0, 0]),
+        (ROW, "for (i = 0; i < 3; i++) { if (new.v[0] & 1 << i) continue; old.a[j] = 7; j = j + 1; }", [7, 0, 0]),
+        (GRID, f"if (new.v_count != 4) return 0; {EACH} old.a[i / 2][i % 2] = 1; return 1;", [[0, 0], [0, 0]]),
         (ROW, "if (new.v_count > 0) old.a[0] = new.v[0]; if (new.v_count > 1) old.a[1] = new.v[1];", [5, 0, 0]),
         (ROW, "for (i = 0; i < 2; i++) if (i < new.v_count) old.a[i] = 1;", [1, 0, 0]),
         (ROW, "for (i = 0; i < 3; i++) if (new.v[0] > 4 * i) old.a[i] = 1;", [1, 1, 0]),
@@ -113,11 +115,10 @@ def test_a_loop_that_makes_the_structure_around_its_array_is_doubted():
         (ROW, "for (i = 0; i < 3; i++) if (new.v[0] > 4.5 * i) old.a[i] = 1; else old.a[i] = -1;", [1, 1, -1]),
         (GRID, f"{EACH} old.a[i / 2][i % 2] = 5; for (; i < 4; i++) old.a[i / 2][i % 2] = 1;", [[5, 1], [1, 1]]),
         (ROW, "for (i = new.id; i < 3; i++) old.a[j++] = i; for (i = 0; i < new.id; i++) old.a[j++] = 9;", [1, 2, 9]),
-        (
-            GRID,
-            "if (new.v[0] != 5) return 0; for (i = 0; i < new.v[0] - 1; i++) old.a[i / 2][i % 2] = i; return 1;",
-            [[0, 1], [2, 3]],
-        ),
+        (ROW, "for (i = 0; i < 3; i++) { if (i >= new.v_count) return 0; old.a[i] = i; } return 1;", [0, None, None]),
+        (ROW, f"if (new.v_count < 2) return; {EACH} old.a[i] = new.v[i];", [None, None, None]),
+        (ROW, f"if (new.v_count > 1) {EACH} old.a[i] = new.v[i];", [None, None, None]),
+        (ROW, "if (new.id) return; for (i = 0; i < 2; i++) old.a[i] = 7;", [0, 0, None]),
     ],
 )
 def test_a_step_that_means_its_zeros_or_leaves_none_is_silent(type_, code, expected, caplog):

@@ -81,6 +81,7 @@ MORE_WRONG = [
     (MONEY, "old.x = new.price * 0.02 + 0.50;", Decimal("0.53")),
     (MONEY, "old.x = new.price + new.n * 0.10;", Decimal("5.5")),
     ("int32", "old.x = new.price / new.weight > 0.5;", 1),
+    (MONEY, "old.x = new.price * 10 / 100 + 5;", Decimal("5.15")),
     (MONEY, "double tip = 1.5; old.x = new.price + tip;", Decimal(3)),
     (MONEY, "double least = -2.5; old.x = new.price > least ? -least : least;", Decimal("2.5")),
     (MONEY, "int cap = 100; old.x = new.price > cap ? cap : new.price;", Decimal("1.5")),
@@ -284,6 +285,7 @@ def test_a_stored_expression_that_gives_the_right_number_is_silent(tmp_path, tex
     "step",
     [
         {"changes": {"x": "price + 1"}},
+        {"changes": {"x": "price * 100 / 100 + 1"}},
         {"ecode": "old.x = new.price + 1;"},
         {"changes": {"x": "price < 2 ? 2.5 : price"}},
         {"ecode": "old.x = new.price; if (new.price < 2) old.x += 1;"},

@@ -293,7 +293,7 @@ def test_a_filter_sees_the_same_numbers_in_every_version(tmp_path, types, values
     new = pbio.evolve(old, new, changes={}) if has_transform else new
     for first, version in ((1, old), (3, new)):
         write(tmp_path / f"{first}.ffs", version, *({"id": first + n, "x": x} for n, x in enumerate(values)))
-    rows = read(tmp_path, filter=f"{{ return input.x == {number}; }}")
+    rows = read(tmp_path, filter=f"{{ return input.x == (long) {number}; }}")
     assert rows == [{"id": 1, "x": values[0]}, {"id": 3, "x": values[0]}]
 
 

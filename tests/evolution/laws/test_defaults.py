@@ -165,7 +165,7 @@ def test_a_filter_sees_the_option_that_replaces_the_default_of_a_version(tmp_pat
     version = pbio.evolve(old, {"r": {"key": "int64", "n": "int64", "x": ["decimal(10,2)", 5]}}, changes={"id": "key"})
     lacking = store(tmp_path / "lacking.ffs", old, row_with("top", None))
     stored = store(tmp_path / "stored.ffs", version, {"key": 1, "n": 2, "x": 7})
-    keep = "{ return input.key && input.x == 700; }"
+    keep = "{ return input.key && input.x == (long) 700; }"
     assert read(lacking, readerFormat=version, defaults={"x": 7}, filter=keep) == read(stored)
 
 
@@ -186,7 +186,7 @@ def test_a_table_of_a_named_format_is_published_with_its_defaults(tmp_path):
 
 def test_spark_sees_a_default_as_a_value(spark, tmp_path):
     version, _, stored = store_both(tmp_path, "decimal", "top")
-    frame = spark.read.format("pbio").option("filter", "{ return input.x == 125; }").load(str(tmp_path))
+    frame = spark.read.format("pbio").option("filter", "{ return input.x == (long) 125; }").load(str(tmp_path))
     assert [row.asDict() for row in frame.collect()] == read(stored) * 2
     writer = frame.drop("x").write.format("pbio").option("writeFormat", f"{stored}#{version.id.hex()}")
     writer.mode("append").save(str(tmp_path / "written"))

@@ -327,9 +327,9 @@ class ScaleFollower(ABC):
         self._check_narrow(*arguments)
         terms, model = [argument.term for argument in arguments], Amount(Term(""))
         if name in ROUNDINGS and not self._has_times and arguments[0].is_stored and terms[0].field is not None:
-            model = self.align(arguments[0], Amount(Term(""), _ONE, is_stated=True))  # its stored number is whole
-            terms = [model.term]
-        elif name in KEEPING:
+            units = self.align(arguments[0], Amount(Term(""), _ONE, is_stated=True))  # its stored number is whole
+            return self.align(replace(units, term=Term(f"{name}({units.term.text})")), arguments[0])
+        if name in KEEPING:
             terms, model = self._unify(arguments)
         elif name == "sqrt" and (scale := arguments[0].scale) and not arguments[0].factors:
             model = replace(arguments[0], scale=Fraction(repr(math.sqrt(scale))))

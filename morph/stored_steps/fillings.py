@@ -23,7 +23,6 @@ from ecode.typed import (
     Local,
     Loop,
     Not,
-    Parameter,
     Place,
     Read,
     Return,
@@ -31,6 +30,7 @@ from ecode.typed import (
     Unset,
     Variable,
     root,
+    static_path,
     walk,
 )
 from ecode.typed.walking import has_assignment, is_of_output
@@ -84,7 +84,7 @@ class Filling:
         nans: the offsets of the loops that pad it with NaN.
         sets_marks: whether the program makes elements null itself.
         open_writes: the writes in open loops.
-        fork: for a field of the record itself, the offset of a statement that may pass by its first write.
+        fork: outside lists and pointers, the offset of a statement that may pass by its first write.
         has_values: whether one of those writes more than a constant. Beside flags, the zeros may be meant.
         has_other_uses: whether the program also writes the array elsewhere, or reads it.
     """
@@ -247,7 +247,7 @@ class _Finder:
                 filling, site = self.fillings[field_path(array)], Site(start, array.at, start)
                 index, counter = to_constant(place.index), to_variable(place.index)
                 is_generated = counter and GENERATED_VARIABLE.fullmatch(counter.name)
-                if isinstance(array.record, Parameter) and not (filling.fork or is_generated):
+                if static_path(array) and not (filling.fork or is_generated):
                     filling.fork = self._find_fork(start)
                 if open_loop := find_open_loop(self.sources, self._entered, place):
                     filling.open_writes.append((site, open_loop))

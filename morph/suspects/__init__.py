@@ -2,6 +2,7 @@
 
 find          the suspects of a text, a program or a step, each with its place
 rescaled      decimals and times that a program takes for numbers of another scale
+constants     constants that it takes for their stored numbers
 renumbered    numbers of an enumeration that get another name
 quotients     divisions of integers that become a float
 other_units   fields that get a value in another unit than they state

@@ -114,7 +114,7 @@ def check_values(
 
     Args:
         others: the programs that share its state.
-        started: the places of state and parameters whose first value is not zero.
+        started: the places of state whose first value is not zero.
     """
     sides = [_list_records(program, mode) for mode in (Mode.IN, Mode.OUT)]
     has_names = all(any(notes.symbols for notes in _list_notes(side)) for side in sides)

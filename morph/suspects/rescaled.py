@@ -21,7 +21,6 @@ import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from fractions import Fraction
 from typing import override
 
 from ecode import Mode
@@ -37,33 +36,24 @@ from morph.shortform.scales import (
     KEEPING,
     PER_SECOND,
     Amount,
-    ScaleFollower,
-    is_power,
     is_scaled,
-    list_roundings,
     list_scales,
 )
 from morph.shortform.terms import RANKS, Term, join
+from morph.suspects.constants import CAST, ConstantFlow, list_results
 from morph.suspects.lines import (
     Assignment,
-    Correction,
     ProgramText,
     ValueMistake,
-    apply_corrections,
     walk_syntax,
 )
 from morph.suspects.other_units import is_float
-from morph.suspects.program_flow import HeldValue, ProgramFlow
-from morph.suspects.quantities import is_temperature
+from morph.suspects.program_flow import HeldValue
 from morph.suspects.unit_flow import node_to_place
 from morph.units import Path, units_differ
 
-_CAST = "or, if its stored number is meant, such as cents, only cast the value with (long)"
 _FLOAT_RANGE = re.compile(r" > -[\d.e+]+ && [^&]* < [\d.]+(?:e\+\d+)?$")
 """How `evolve` checks a float before it casts that to an integer."""
-_NUMBER = re.compile(r"-?[\d.][\w.]*(?:[-+]\d+)?")
-_HALF = re.compile(r"-?0?\.5[fF]?")
-"""How the half that rounds is spelled. `0.50` is an amount."""
 _WHOLE_FACTOR = re.compile(r"(?<=\* )\d+(?![\w.])|(?<![\w.])\d+(?= \*)")
 
 
@@ -73,16 +63,18 @@ def find_rescaled(
     """
     Args:
         others: the programs that share its state.
-        started: the places of state and parameters whose first value is not zero.
+        started: the places of state whose first value is not zero.
     """
+    nodes = (node for own in (*others, text) for node in walk_syntax(own.body))
+    assigned = {node_to_place(node.target) for node in nodes if isinstance(node, syntax.Assign)}
     for has_times in (False, True):
         kept: dict[Path, Amount] = {}
         for own in (*others, text):
-            kept |= _ScaleFlow(own, {}, has_times=has_times).list_kept(has_statics=own is text)
-        flow = _ScaleFlow(text, kept, has_times=has_times)
+            kept |= _ScaleFlow(own, {}, (), has_times=has_times).list_kept(has_statics=own is text)
+        flow = _ScaleFlow(text, kept, set(started) - assigned, has_times=has_times)
         if kept or any(map(flow.is_stored, (*flow.inputs.values(), *flow.outputs.values()))):
             yield from flow.find_mistakes()
-        for place in (place for place in started if not has_times and place in kept and kept[place].is_stored):
+        for place in (place for place in started if not has_times and place in kept and _is_scaled_up(kept[place])):
             reason = (
                 f"the first value of {'.'.join(place)} counts as a stored number, which has 1 as {kept[place].scale}"
             )
@@ -90,35 +82,27 @@ def find_rescaled(
             yield ValueMistake(0, None, reason, None, hint)
 
 
-class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
+def _is_scaled_up(amount: Amount) -> bool:
+    return amount.is_stored and 1 not in list_scales(amount)
+
+
+class _ScaleFlow(ConstantFlow):
     """Follows either the times of a program, or its decimals.
 
     Args:
         kept: what earlier records have left in state, parameters and static variables.
+        plain: the places of state that only hold their first values.
     """
 
-    def __init__(self, text: ProgramText, kept: Mapping[Path, Amount], *, has_times: bool) -> None:
-        ScaleFollower.__init__(self, has_times=has_times)
-        ProgramFlow.__init__(self, text)
-        self._mistakes: dict[tuple[int, Path], ValueMistake] = {}
+    def __init__(
+        self, text: ProgramText, kept: Mapping[Path, Amount], plain: Collection[Path], *, has_times: bool
+    ) -> None:
+        super().__init__(text, has_times=has_times)
         self._kept = kept
-        self._parameters = {} if has_times else self.list_fields(Mode.PARAM)
+        fixed = {place: field for place, field in self.list_fields(Mode.STATE).items() if place in plain}
+        self._parameters = {} if has_times else self.list_fields(Mode.PARAM) | fixed
         self._has_cast = False
         """Whether the current value has cast a stored number. A plain number that is added to it is then one too."""
-        self._operator = "="
-        """That by which a constant meets another amount."""
-        self._stored_numbers = _list_roundings(text.body)
-        """The whole constants that round a quotient, or that the cast of a decimal has been compared with."""
-        self._comparisons: dict[int, Correction] = {}
-        """The corrections of comparisons, by their offsets."""
-        self._origins: dict[str, Sequence[Assignment] | syntax.Expression] = {}
-        """By their texts: the assignments of the variables that hold constants, and the choices among constants."""
-        self._counters = {
-            node_to_place(node.operand) for node in walk_syntax(text.body) if isinstance(node, syntax.Increment)
-        }
-        self._is_in_round = False
-        self._reason = ""
-        """What is wrong with the last constant that has been corrected."""
         self._unrounded: dict[HeldValue[Amount], HeldValue[Amount]] = {}
         """For each write that comes from a float which is not rounded, the write that may cut off its fraction."""
 
@@ -157,29 +141,6 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
                 kept[place] = Amount(Term(""))
         return kept
 
-    def _check_constants(self, node: Assignment, wanted: Amount, path: Path | None = None) -> None:
-        """Note an assignment of constants that count as the stored numbers of a decimal."""
-        if node.value is not None and (correction := self._correct_constants(node, node.value, wanted)):
-            self._mistakes[node.at, ()] = ValueMistake(node.at, path, self._take_reason(), correction, _CAST)
-
-    def _correct_constants(self, around: syntax.Node, value: syntax.Node, wanted: Amount) -> Correction | None:
-        """Correct the constants among which a value chooses, and with them its conditions."""
-        edits = []
-        for result in _list_results(value):
-            amount = self.follow(result)
-            if (meant := self._scale_constant(amount, wanted)) is not amount:
-                edits.append(self.text.correct(result, meant.term.text, result))
-        if not edits:
-            return None
-        edits += (self._comparisons[part.at] for part in walk_syntax(value) if part.at in self._comparisons)
-        whole = self.text.correct(around, "")
-        shifted = (edit._replace(start=edit.start - whole.start) for edit in edits)
-        return whole._replace(meant=apply_corrections(whole.written, shifted))
-
-    def _take_reason(self) -> str:
-        reason, self._reason = self._reason, ""
-        return reason
-
     def _explain(self, path: Path, have: Amount, want: Amount) -> str:
         assert have.scale is not None
         assert want.scale is not None
@@ -210,7 +171,7 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
             if is_cut and path is not None:
                 correction = self.text.correct_sum(node, write.value.term, convert) or correction
         reason = reason or self._take_reason() or "the program sees stored numbers, whose scales do not match"
-        self._mistakes[node.at, write.part] = ValueMistake(node.at, path, reason, correction, _CAST)
+        self._mistakes[node.at, write.part] = ValueMistake(node.at, path, reason, correction, CAST)
 
     def _is_date(self, path: Path) -> bool:
         return any(place[1:] == path and field.notes.logical == "date" for place, field in self.outputs.items())
@@ -228,7 +189,7 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         if self.has_corrected:
             reason = self._take_reason() or "the condition compares stored numbers, whose scales do not match"
             correction = self.text.correct(condition, meant, condition)
-            self._mistakes[condition.at, ()] = ValueMistake(condition.at, None, reason, correction, _CAST)
+            self._mistakes[condition.at, ()] = ValueMistake(condition.at, None, reason, correction, CAST)
 
     @override
     def assign(self, node: Assignment) -> Sequence[HeldValue[Amount]]:
@@ -237,14 +198,19 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
             case syntax.InitDeclarator(value=syntax.InitList() as table) if (
                 node.declarator.extents and self._state is not None
             ):
-                constant = next(filter(None, (self.follow(one).constant for one in _list_results(table))), "")
-                self._state[node.declarator.name,] = (
-                    HeldValue(node, Amount(Term(""), constant=constant, is_open=True)),
-                )
+                self._state[node.declarator.name,] = (HeldValue(node, self._follow_table(table)),)
             case syntax.Assign(op="", value=syntax.Binary(op="+" | "-") as value) if self.loops:
                 if self.text.quote(value.left) == self.text.quote(node.target):
                     node = replace(node, op=value.op, value=value.right)
         return super().assign(node)
+
+    def _follow_table(self, table: syntax.InitList) -> Amount:
+        """Return the amount of the elements. Constants may be factors for any scale."""
+        items = (item.value for item in table.items)
+        amounts = [self._follow_table(one) if isinstance(one, syntax.InitList) else self.follow(one) for one in items]
+        constant = next((amount.constant for amount in amounts if amount.constant), "")
+        stored = {(amount.scale, amount.factors): amount for amount in amounts if amount.is_stored}
+        return stored.popitem()[1] if len(stored) == 1 else Amount(Term(""), constant=constant, is_open=True)
 
     @override
     def store(self, node: Assignment, value: syntax.Expression) -> Sequence[HeldValue[Amount]]:
@@ -356,25 +322,12 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
                 return Amount(term)
             case syntax.Comma():
                 return replace([*map(self.follow, node.parts)][-1], term=term)
-        amount = self._join(writes := self.find_writes(place), term)
-        if constants := [write.node for write in writes if write.value.constant and place not in self._counters]:
-            self._origins[term.text] = constants
-            amount = self._meet_constants(constants, amount)
+        writes = self.find_writes(place)
+        amount = self._meet_constants(place, writes, self._join(writes, term))
         if place in self._kept and not (writes and (amount.scale or amount.is_open)):
             return replace(self._kept[place], term=term)
         if place in self._parameters and not writes:
             return self._measure_field(self._parameters[place], term.text)
-        return amount
-
-    def _meet_constants(self, constants: Sequence[Assignment], amount: Amount) -> Amount:
-        """Return the amount of a variable with some constant values, which must have the scale of its others."""
-        if amount.scale is None:
-            return replace(amount, constant=amount.term.text)
-        for node in constants:
-            self._operator = "+" if isinstance(node, syntax.Assign) and node.op else "="
-            was_corrected = self.has_corrected
-            self._check_constants(node, amount)
-            self.has_corrected, self._operator = was_corrected, "="
         return amount
 
     @override
@@ -450,55 +403,9 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         return is_near or super()._fits(amount, wanted)
 
     @override
-    def _scale_constant(self, amount: Amount, model: Amount) -> Amount:
-        """A constant that a variable holds is corrected where it is assigned."""
-        text = amount.term.text.lstrip("-")
-        origin = self._origins.pop(text, None) if amount.constant else None
-        if origin is None:
-            return super()._scale_constant(amount, model)
-        if isinstance(origin, syntax.Node):
-            correction = self._correct_constants(origin, origin, model)
-            amount = Amount(Term(correction.meant, RANKS["?"])) if correction else amount
-        else:
-            was_corrected = self.has_corrected
-            for node in origin:
-                self._check_constants(node, model)
-            self.has_corrected = was_corrected
-        return amount
-
-    @override
-    def _to_stored(self, amount: Amount, model: Amount) -> Fraction | None:
-        """Return the stored number for a constant that is probably none itself."""
-        text, scale = amount.term.text, model.scale or 1
-        if self._has_times or not (amount.constant and len(amount.factors) == 1 and _NUMBER.fullmatch(text)):
-            return None
-        is_rescaled = any(is_power(own / scale, 10) for own in list_scales(model) - {scale})
-        is_rescaled &= not self._keeps_scale(model)
-        (size,) = amount.factors
-        if not model.is_stored or scale == 1 or is_rescaled or self._is_meant(size, text, model):
-            return None
-        self._reason = f"the constant {text} counts as a stored number, and so means {float(size / scale):.15g}"
-        return size * scale * (-1 if text.startswith("-") else 1)
-
-    def _is_meant(self, size: Fraction, text: str, model: Amount) -> bool:
-        """Whether a constant rounds, is the offset of a temperature, or repeats the limit of a cast."""
-        if self._operator in COMPARISONS:
-            return False
-        rounds = _HALF.fullmatch(text) and not (self._is_in_round or self._is_sum_of_inputs(model.term))
-        if self._operator != "=" and (rounds or any(map(is_temperature, model.units))):
-            return True
-        is_behind_division = 1 / (2 * size) in model.factors  # as the 1 of `price / 2 + 1`, which rounds nothing
-        return size.denominator == 1 and size in self._stored_numbers and not is_behind_division
-
-    def _is_sum_of_inputs(self, term: Term) -> bool:
-        """Whether a term only adds fields, and so has no fraction of a stored number."""
-        parts = re.split(r" [-+] ", re.sub(r"\[\w*\]|[()*]", "", term.text))
-        return all(tuple(part.split(".")) in self.inputs for part in parts)
-
-    @override
     def _spell_product(self, term: Term, factor: int) -> Term:
         """Every factor is a `long`, since an `int` would overflow."""
-        if term.rank == RANKS["*"] and (last := re.fullmatch(r"(.*) \* (10+)L?", term.text)):
+        if self._has_times and term.rank == RANKS["*"] and (last := re.fullmatch(r"(.*) \* (10+)L?", term.text)):
             term, factor = Term(last[1], term.rank), factor * int(last[2])
         return join("*", replace(term, text=_WHOLE_FACTOR.sub(r"\g<0>L", term.text)), Term(f"{factor}L"), None)
 
@@ -508,40 +415,9 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         return dividend if re.fullmatch(r"\d+\.\d*", divisor.text) else join("*", dividend, Term("1.0"), None)
 
 
-def _list_roundings(body: syntax.Node) -> set[Fraction]:
-    """List the constants that may round a quotient of a program, whose divisor may have a name."""
-    nodes = list(walk_syntax(body))
-    named = {node.declarator.name: node.value for node in nodes if isinstance(node, syntax.InitDeclarator)}
-    for node in nodes:  # grows while it is walked
-        match node:
-            case syntax.Binary(op="/", right=syntax.Name(name=name)):
-                if isinstance(number := named.get(name), syntax.NumberLiteral):
-                    nodes.append(replace(node, right=number))
-    return {one for node in nodes for one in list_roundings(node)}
-
-
-def _list_results(node: syntax.Node) -> list[syntax.Expression]:
-    """List the values among which an expression chooses."""
-    match node:
-        case syntax.Conditional():
-            return [*_list_results(node.then), *_list_results(node.otherwise)]
-        case syntax.InitList():
-            return [one for item in node.items for one in _list_results(item.value)]
-        case syntax.Conditionals():
-            results = (*(result for _, result in node.alternatives), node.otherwise)
-            return [one for result in results for one in _list_results(result)]
-        case (
-            syntax.NumberLiteral()
-            | syntax.Name()
-            | syntax.Unary(op="-", operand=syntax.NumberLiteral() | syntax.Name())
-        ):
-            return [node]
-    return []
-
-
 def _has_fraction(node: syntax.Node) -> bool:
     """Whether a term is such as `0.5`, `x < 0 ? -0.5 : 0.5` or `copysign(0.5, x)`."""
     if isinstance(node, syntax.Call) and node.arguments:
         node = node.arguments[0]
-    parts = (part for result in _list_results(node) for part in walk_syntax(result))
+    parts = (part for result in list_results(node) for part in walk_syntax(result))
     return any(isinstance(part, syntax.NumberLiteral) and part.value % 1 for part in parts)

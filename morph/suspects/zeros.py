@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from functools import cache
+from itertools import takewhile
 from typing import NamedTuple
 
 from ecode import Program
@@ -153,7 +154,12 @@ def _may_leave_out(
         loops = list_moving_loops(sources, write.entered, write.element)
         bounds = [bound for loop in loops for bound in _list_bounds(sources, loop, write)]
         bounds += _list_lengths(sources, write)
-        if _stores_count(sources, write, loops, bounds) if bounds else _passes_all(sources, axis, write, loops):
+        is_plain = len(own) == 1 or not any(isinstance(one, If) for one in write.entered)
+        if (
+            _stores_count(sources, write, loops, bounds)
+            if bounds
+            else is_plain and _passes_all(sources, axis, write, loops)
+        ):
             return False
         places = (place for bound in bounds for place in sources.list_places(bound))
         counts.update(place_text(place) for place in places if not any(varies(loop, place) for loop in loops))
@@ -162,14 +168,28 @@ def _may_leave_out(
         bounded.append((write, [bound for bound in bounds if id(bound) not in harmless]))
     if sources.has_goto:
         return all(bounds for _, bounds in bounded)
+    ending = {id(write.element) for write, bounds in bounded if bounds}
+    fixed = [write for write, bounds in bounded if not bounds]
+    bounded = [(write, bounds or _list_other_ways(write, ending, fixed)) for write, bounds in bounded]
     for count in (1, 0, 2, axis.length - 1) if counts else (0,):
         reach = run(frozenset(counts), count)
         sure = (write for write, bounds in bounded if reach.undecided.isdisjoint(map(id, bounds)))
         reached = {index for write in sure for index in reach.indexes.get(id(write.element), ())}
-        is_tried = reached or any(bounds for _, bounds in bounded)
+        is_tried = reached or ending
         if is_tried and None not in reached and not reached >= needed:
             return True
     return False
+
+
+def _list_other_ways(write: _Write, ending: set[int], fixed: Sequence[_Write]) -> list[Typed]:
+    """List the conditions outside its loops that part a write from those which the input ends."""
+    choices = takewhile(lambda one: isinstance(one, If), write.entered) if ending else ()
+    parting: list[Typed] = []
+    for choice in (one for one in choices if isinstance(one, If) and not _writes_in_both(one, fixed)):
+        branches = ({id(node) for node in walk(branch)} for branch in (choice.then, choice.otherwise) if branch)
+        if any(id(write.element) in branch and ending.isdisjoint(branch) for branch in branches):
+            parting.append(choice.condition)
+    return parting
 
 
 def _list_bounds(sources: ValueSources, loop: Loop, write: _Write) -> list[Typed]:

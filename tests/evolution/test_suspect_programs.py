@@ -82,6 +82,13 @@ MORE_WRONG = [
     (MONEY, "old.x = new.price + new.n * 0.10;", Decimal("5.5")),
     ("int32", "old.x = new.price / new.weight > 0.5;", 1),
     (MONEY, "old.x = new.price * 10 / 100 + 5;", Decimal("5.15")),
+    (MONEY, "old.x = new.price + new.n * 10;", Decimal("401.5")),
+    (MONEY, "long tip = 5; if (new.ok) tip *= 2; old.x = new.price + tip;", Decimal("11.5")),
+    (MONEY, "long tip = 5; if (new.ok) tip = tip + 2; old.x = new.price + tip;", Decimal("8.5")),
+    (MONEY, "long tip = 5; tip = new.n > 99 ? 0 : tip; old.x = new.price + tip;", Decimal("6.5")),
+    (MONEY, "long tip = 5; old.x = new.price + tip * 2;", Decimal("11.5")),
+    (MONEY, "long tips[2] = {5, 10}; old.x = tips[new.ok];", Decimal(10)),
+    ("float64", "long both[2] = {new.price, new.weight}; old.x = both[1];", 2.0),
     (MONEY, "double tip = 1.5; old.x = new.price + tip;", Decimal(3)),
     (MONEY, "double least = -2.5; old.x = new.price > least ? -least : least;", Decimal("2.5")),
     (MONEY, "int cap = 100; old.x = new.price > cap ? cap : new.price;", Decimal("1.5")),
@@ -153,6 +160,9 @@ def test_evolve_refuses_a_program_and_the_line_in_the_hint_gives_what_was_meant(
         (MONEY, "int half = 50, k = 100; old.x = (new.fee + half) / k;"),
         (MONEY, "double v = new.price * 1.19; v += 0.5; old.x = v;"),
         (MONEY, "long k[2] = {1, 100}; old.x = new.fee / k[new.ok];"),
+        (MONEY, "double half = 0.5; if (new.price < 0) half = -half; old.x = new.price * 1.19 + half;"),
+        (MONEY, "int k = 100; old.x = (new.fee + k / 2) / k;"),
+        (MONEY, "old.x = new.price + 5 * 100;"),
         (MONEY, "int cents = 100; old.x = new.fee / cents + new.n * cents;"),
         (MONEY, "long least = (long) 999999; if (new.price < least) least = new.price; old.x = least;"),
         (MONEY, "if (new.ok) old.x = new.price; else old.x = 0;"),
@@ -440,6 +450,13 @@ def test_state_that_adds_decimals_starts_at_zero_or_has_a_cast(tmp_path):
     text = "{ state.sum += input.price; output.price = state.sum; return 1; }"
     with pytest.raises(pbio.PbioError, match=r"the first value of state\.sum counts as a stored number"):
         space.derive_channel("sums", sales, transform=text, type=sale, state={"sum": 500})
+    space.create_parameters("shared", {"sum": 500}, writable=True)
+    with pytest.raises(pbio.PbioError, match=r"the first value of param\.sum"):
+        space.derive_channel("sums", sales, transform=text.replace("state", "param"), type=sale, parameters="shared")
+    with pytest.raises(pbio.PbioError, match=r"write `input\.price > state\.most \* 100L`"):
+        space.derive_channel("dear", sales, filter="{ return input.price > state.most; }", state={"most": 5})
+    whole = {"transform": text.replace("input.price", "input.price / 100.0"), "type": {"sale": {"price": "float64"}}}
+    space.derive_channel("whole", sales, state={"sum": 500.0}, **whole)
     text = text.replace("+= ", "+= (long) ")
     sums = space.derive_channel("sums", sales, transform=text, type=sale, state={"sum": 50000})
     sales.submit({"price": Decimal("0.99")}, producer="till")

@@ -24,7 +24,7 @@ from pbio_spark.channels.derive.deriver import Deriver
 from pbio_spark.channels.derive.meanings import check_kept_code, check_new_code, check_state, list_misread
 from pbio_spark.channels.derive.modulator import Modulator, changed_block, values_to_block
 from pbio_spark.channels.derive.step_doubts import list_step_doubts
-from pbio_spark.channels.derive.writes import has_lengths
+from pbio_spark.channels.derive.writes import as_run, as_written, has_lengths
 from pbio_spark.channels.log.derived import SharedBlock
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
@@ -36,7 +36,7 @@ from pbio_spark.channels.presence.subscribers import ANONYMOUS, new_anonymous
 from pbio_spark.channels.presence.watch import watch, watch_parent
 from pbio_spark.channels.types import channel_format
 from pbio_spark.channels.version_hints import naming_seen_version
-from pbio_spark.engine.reading.request import PARAMETERS, STATE
+from pbio_spark.engine.reading.request import STATE
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore, stored_format
 from pbio_spark.formats.suspects import suspects_to_doubts
@@ -134,15 +134,15 @@ class Control:
         for form in load_versions(parent.lineage, self.formats).formats if parent.later else ():
             for doubt in list_step_doubts(code, seen, form, parent.lineage, self.formats):
                 report_doubt(doubt, self.strict, log=log)
-        blocks = {PARAMETERS: checked.derivation.parameters, STATE: checked.derivation.state}
-        started = tuple(_list_started({name: block.first_values for name, block in blocks.items()}))
+        started = tuple(_list_started(as_run(checked.derivation).state.first_values, (STATE,)))
         for what, program in checked.programs.items():
             others = tuple(other for other in checked.programs.values() if other is not program)
             suspects = (
                 *check_text(what, getattr(modulator, what) or ""),
                 *check_values(what, program, others, started),
             )
-            for doubt in suspects_to_doubts(suspects):
+            as_given = (one._replace(reason=as_written(one.reason), hint=as_written(one.hint)) for one in suspects)
+            for doubt in suspects_to_doubts(as_given):
                 report_doubt(doubt, self.strict, log=log)
 
     def check_kept_code(self, name: str, derived: ChannelInfo, named: str) -> None:
@@ -497,7 +497,7 @@ def making(derivation: Derivation | None) -> object:
     return replace(derivation, parameters=parameters, max_cost=0, max_traps=0, keeps_nulls=False)
 
 
-def _list_started(value: object, place: Path = ()) -> Iterator[Path]:
+def _list_started(value: object, place: Path) -> Iterator[Path]:
     """List the places in the values of a block that have a number other than zero."""
     match value:
         case dict():

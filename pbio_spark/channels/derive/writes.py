@@ -41,6 +41,11 @@ def _moved(source: str) -> str:
     return "".join([*parts, source[done:]])
 
 
+def as_written(text: str) -> str:
+    """A text that quotes a program as it is run, with `param` as the user has written it."""
+    return text.replace(f"{STATE}.{FIELD}", PARAMETERS)
+
+
 def written(block: ParameterBlock, field: dict[str, Any]) -> ParameterBlock:
     """A block with the values that programs have left in its field. Raises ValueError for those that it cannot hold."""
     return block.changed(_without_counts(field, block.first_values))

@@ -19,7 +19,7 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import override
 
@@ -267,12 +267,13 @@ class _ScaleFlow(ConstantFlow):
             case syntax.Conditional() if self._is_refusal(node.otherwise):
                 return self._follow_checked(node)
             case syntax.Cast():
-                was_corrected, amount = self.has_corrected, self.follow(node.operand)
-                self.has_corrected, self._has_cast = was_corrected, self._has_cast or amount.is_stored
+                with self._as_written():
+                    amount = self.follow(node.operand)
+                self._has_cast |= amount.is_stored
                 return Amount(self.text.quote(node), is_open=amount.is_open or amount.is_stored or bool(amount.factors))
             case syntax.Binary(op="%" | "&" | "|" | "^" | "<<" | ">>"):  # whose operands must stay integers
-                was_corrected, amount = self.has_corrected, super().follow(node)
-                self.has_corrected = was_corrected
+                with self._as_written():
+                    amount = super().follow(node)
                 return replace(amount, term=self.text.quote(node), is_open=amount.scale is None)
             case syntax.Binary() if node.op in COMPARISONS:
                 was_corrected, self.has_corrected = self.has_corrected, False
@@ -292,6 +293,13 @@ class _ScaleFlow(ConstantFlow):
         if amount.constant and isinstance(node, syntax.Conditional | syntax.Conditionals):
             self._origins[amount.term.text] = node
         return amount
+
+    @contextmanager
+    def _as_written(self) -> Iterator[None]:
+        """Forget the corrections of a part, and those of the constants that it reads."""
+        before = self.has_corrected, self._reason, dict(self._mistakes), dict(self._comparisons)
+        yield
+        self.has_corrected, self._reason, self._mistakes, self._comparisons = before
 
     def _is_refusal(self, node: syntax.Expression) -> bool:
         return isinstance(node, syntax.Binary) and self.text.quote(node).text in (TRAP, OVERFLOW)

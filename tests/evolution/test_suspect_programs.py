@@ -163,6 +163,7 @@ def test_evolve_refuses_a_program_and_the_line_in_the_hint_gives_what_was_meant(
         (MONEY, "double half = 0.5; if (new.price < 0) half = -half; old.x = new.price * 1.19 + half;"),
         (MONEY, "int k = 100; old.x = (new.fee + k / 2) / k;"),
         (MONEY, "old.x = new.price + 5 * 100;"),
+        (MONEY, "long tip = 500; old.x = (long) (new.price + tip);"),
         (MONEY, "int cents = 100; old.x = new.fee / cents + new.n * cents;"),
         (MONEY, "long least = (long) 999999; if (new.price < least) least = new.price; old.x = least;"),
         (MONEY, "if (new.ok) old.x = new.price; else old.x = 0;"),

@@ -95,17 +95,17 @@ def list_moving_loops(sources: ValueSources, entered: Sequence[Loop | If], eleme
     moving = set[int]()
     for variable in variables:
         writing = [loop for loop in loops if writes([loop], variable)]
-        moving.update(loop.at for loop in writing if loop is writing[-1] or not _restarts(loop, variable))
+        moving.update(loop.at for loop in writing if loop is writing[-1] or not restarts(loop, variable))
     return [loop for loop in loops if loop.at in moving]
 
 
-def _restarts(loop: Loop, variable: Variable) -> bool:
+def restarts(loop: Loop, variable: Variable) -> bool:
     """Whether each round gives a variable a new start, as for the counter of an inner loop."""
-    values = (node.value for node in walk(loop) if isinstance(node, Assign) and _is_variable(node.place, variable))
-    return any(not any(_is_variable(part, variable) for part in walk(value)) for value in values)
+    values = (node.value for node in walk(loop) if isinstance(node, Assign) and is_variable(node.place, variable))
+    return any(not any(is_variable(part, variable) for part in walk(value)) for value in values)
 
 
-def _is_variable(node: Typed, variable: Variable) -> bool:
+def is_variable(node: Typed, variable: Variable) -> bool:
     return isinstance(node, Local) and node.variable is variable
 
 

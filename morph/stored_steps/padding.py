@@ -48,9 +48,11 @@ type _Edit = tuple[int, int, str]
 def list_padded(program: Program) -> frozenset[Path]:
     """List the fixed arrays in which a program, mended or not, gives some elements no value, or `NULL`."""
     arrays = list_fixed_arrays(parameter_type(program, Mode.OUT)) if "NULL" in program.source else {}
-    sources, paths = ValueSources(program.checked.body) if arrays else None, set[Path]()
+    if not arrays:
+        return frozenset(find_fillings(program))
+    sources, paths = ValueSources(program.checked.body), set[Path]()
     for node in walk(program.checked.body):
-        if sources and isinstance(node, Assign) and isinstance(node.place, Element) and is_of_output(node.place):
+        if isinstance(node, Assign) and isinstance(node.place, Element) and is_of_output(node.place):
             parts = (part for value in sources.list_values(node.value) for part in walk(value))
             paths |= {field_path(node.place) for part in parts if is_null_number(part, program.source)}
     return frozenset({*find_fillings(program), *(paths & arrays.keys())})

@@ -55,7 +55,9 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
         if node.value is None or node.at in self._checking:  # as for `h = -h`
             return
         self._checking.add(node.at)
+        was_corrected = self.has_corrected  # which is about the expression that reads the constants
         correction = self._correct_constants(node, node.value, wanted)
+        self.has_corrected = was_corrected
         self._checking.remove(node.at)
         if correction:
             self._mistakes[node.at, ()] = ValueMistake(node.at, path, self._take_reason(), correction, CAST)
@@ -88,9 +90,9 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
         for node in constants:
             op = node.op if isinstance(node, syntax.Assign) else ""
             if op in ("", "+", "-"):
-                was_corrected, self._operator = self.has_corrected, op or "="
+                self._operator = op or "="
                 self._check_constants(node, amount)
-                self.has_corrected, self._operator = was_corrected, "="
+                self._operator = "="
         return amount
 
     @override
@@ -102,10 +104,8 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
             correction = self._correct_constants(origin, origin, model)
             return Amount(Term(correction.meant, RANKS["?"])) if correction else amount
         if origin is not None:
-            was_corrected = self.has_corrected
             for node in origin:
                 self._check_constants(node, model)
-            self.has_corrected = was_corrected
             return amount
         if _NUMBER.fullmatch(amount.term.text):
             return super()._scale_constant(amount, model)

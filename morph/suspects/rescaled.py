@@ -32,21 +32,10 @@ from morph.shortform.exact import COMPARISONS
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.factors import units_to_scale
 from morph.shortform.numbers import count_decimals
-from morph.shortform.scales import (
-    KEEPING,
-    PER_SECOND,
-    Amount,
-    is_scaled,
-    list_scales,
-)
+from morph.shortform.scales import KEEPING, PER_SECOND, Amount, is_scaled, list_scales
 from morph.shortform.terms import RANKS, Term, join
 from morph.suspects.constants import CAST, ConstantFlow, list_results
-from morph.suspects.lines import (
-    Assignment,
-    ProgramText,
-    ValueMistake,
-    walk_syntax,
-)
+from morph.suspects.lines import Assignment, ProgramText, ValueMistake, walk_syntax
 from morph.suspects.other_units import is_float
 from morph.suspects.program_flow import HeldValue
 from morph.suspects.unit_flow import node_to_place
@@ -116,7 +105,6 @@ class _ScaleFlow(ConstantFlow):
             elif self._has_times or not wanted.is_stored or wanted.is_wide or write.part:
                 continue
             elif write.value.constant:
-                self._operator = "="
                 self._check_constants(write.node, wanted, path)
             elif (cut := self._unrounded.get(write)) and not write.value.is_stored and write.value.factors:
                 self._note(cut, None, f"a fraction is cut off for {'.'.join(path)!r}, so 19.99 may give 19.98", path)
@@ -369,9 +357,8 @@ class _ScaleFlow(ConstantFlow):
         """The bytes of a wide decimal have no scale of their own, and `price % 100` may count cents."""
         if left.is_wide or right.is_wide or (op == "%" and None in (left.scale, right.scale)):
             return Amount(join(op, left.term, right.term, None), is_open=True)
-        if (
-            op == "/" and tuple(right.term.text.split(".")) in self._parameters and not right.is_stored
-        ):  # it may convert the scale
+        is_parameter = tuple(right.term.text.split(".")) in self._parameters and not right.is_stored
+        if op == "/" and is_parameter:  # it may convert the scale
             right = Amount(right.term, is_open=True)
         is_beside_cast = self._has_cast and (left.is_open or right.is_open) and not (left.is_stored or right.is_stored)
         if op in ("+", "-") and is_beside_cast:

@@ -54,9 +54,11 @@ from morph.stored_steps.fillings import find_fillings
 from morph.stored_steps.open_loops import (
     find_rounds,
     is_count,
+    is_variable,
     list_input_bounds,
     list_moving_loops,
     list_skips,
+    restarts,
     to_constant,
     to_variable,
     unconverted,
@@ -154,15 +156,14 @@ def _may_leave_out(
         loops = list_moving_loops(sources, write.entered, write.element)
         bounds = [bound for loop in loops for bound in _list_bounds(sources, loop, write)]
         bounds += _list_lengths(sources, write)
+        places = [place for bound in bounds for place in sources.list_places(bound)]
+        steady = {place_text(place) for place in places if not any(varies(loop, place) for loop in loops)}
         is_plain = len(own) == 1 or not any(isinstance(one, If) for one in write.entered)
-        if (
-            _stores_count(sources, write, loops, bounds)
-            if bounds
-            else is_plain and _passes_all(sources, axis, write, loops)
-        ):
+        if not bounds and is_plain and _passes_all(sources, axis, write, loops):
             return False
-        places = (place for bound in bounds for place in sources.list_places(bound))
-        counts.update(place_text(place) for place in places if not any(varies(loop, place) for loop in loops))
+        if bounds and (any(map(find_output_path, places)) or _stores_count(sources, write, loops, bounds, steady)):
+            return False
+        counts |= steady
         harmless = {id(loop.condition) for loop in loops if _runs_to_end(loop, write, axis)}
         harmless |= {id(one.condition) for one in write.entered if isinstance(one, If) and _writes_in_both(one, own)}
         bounded.append((write, [bound for bound in bounds if id(bound) not in harmless]))
@@ -213,13 +214,8 @@ def _list_lengths(sources: ValueSources, write: _Write) -> list[Typed]:
 
 def _list_steps(loop: Loop, variable: Variable) -> set[int]:
     """List the `id` of each assignment to a variable in a loop, if they all only move it on, as `j++` does."""
-
-    def is_variable(node: Typed) -> bool:
-        return isinstance(node, Local) and node.variable is variable
-
-    steps = [node for node in walk(loop) if isinstance(node, Assign | CompoundAssign) and is_variable(node.place)]
-    moves_on = all(isinstance(one, CompoundAssign) or any(map(is_variable, walk(one.value))) for one in steps)
-    return set(map(id, steps)) if moves_on else set()
+    assignments = (node for node in walk(loop) if isinstance(node, Assign | CompoundAssign))
+    return set() if restarts(loop, variable) else {id(one) for one in assignments if is_variable(one.place, variable)}
 
 
 def _writes_in_both(choice: If, own: Sequence[_Write]) -> bool:
@@ -243,12 +239,15 @@ def _runs_to_end(loop: Loop, write: _Write, axis: _Axis) -> bool:
     return False
 
 
-def _stores_count(sources: ValueSources, write: _Write, loops: Sequence[Loop], bounds: Sequence[Typed]) -> bool:
-    """Whether a field of the output has a bound or the last index, as the count beside a buffer does."""
-    places = [place for bound in bounds for place in sources.list_places(bound)]
-    if any(map(find_output_path, places)):
-        return True
-    counts: set[str | int] = {place_text(place) for place in places if not any(varies(loop, place) for loop in loops)}
+def _stores_count(
+    sources: ValueSources, write: _Write, loops: Sequence[Loop], bounds: Sequence[Typed], steady: set[str]
+) -> bool:
+    """Whether a field of the output gets a bound or the last index, as the count beside a buffer does.
+
+    Args:
+        steady: the places that the bounds read, and that are the same in each round.
+    """
+    counts = set[str | int](steady)
     inside = {node.at for loop in loops for node in walk(loop)}
     for counter in (node for part in (write.element.index, *bounds) for node in walk(part) if isinstance(node, Local)):
         counts.update(one.at for one in sources.find_assignments(counter) if one.at in inside)

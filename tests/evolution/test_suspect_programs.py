@@ -2,7 +2,6 @@
 
 import json
 import re
-from dataclasses import replace
 from datetime import UTC, datetime
 from decimal import Decimal
 
@@ -278,7 +277,7 @@ def test_a_subscriber_and_derived_channels_are_doubted(tmp_path):
     with pytest.raises(pbio.PbioError, match="in the stored step"):
         space.derive_channel("large", before, filter="{ return input.x > 100; }")
     space.derive_channel("all", before, filter="{ return 1; }")
-    with pytest.raises(pbio.PbioError, match="PBIO_EVENTS_GONE"):
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
         earlier.subscribe(print, start="earliest").run()
     with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
         space.derive_channel("plain", after, transform="{ output.x = input.price; return 1; }", type=old)
@@ -462,16 +461,3 @@ def test_state_that_adds_decimals_starts_at_zero_or_has_a_cast(tmp_path):
     sums = space.derive_channel("sums", sales, transform=text, type=sale, state={"sum": 50000})
     sales.submit({"price": Decimal("0.99")}, producer="till")
     assert [event.values for event in sums.subscribe(start="earliest").events()] == [{"price": Decimal("500.99")}]
-
-
-def test_a_channel_that_an_earlier_release_derived_goes_on_through_a_doubted_step(tmp_path, monkeypatch):
-    old, new = {"sale": {"is_large": "int32"}}, {"sale": {"price": MONEY}}
-    space = pbio.ChannelSpace.create(tmp_path)
-    sales, derive = space.create_channel("sales", old), pbio.Modulator.to_derivation
-    with monkeypatch.context() as earlier:
-        earlier.setattr(pbio.Modulator, "to_derivation", lambda *a, **k: replace(derive(*a, **k), keeps_nulls=False))
-        large = space.derive_channel("large", sales, filter="{ return input.is_large; }")
-    shipped = pbio.evolve(old, new, "old.is_large = new.price > 10000;", strict=False)
-    space.evolve_channel("sales", shipped).submit([{"price": Decimal(50)}, {"price": Decimal(150)}])
-    events = large.subscribe({shipped: print}, start="earliest").events()
-    assert [event.values for event in events] == [{"price": Decimal(150)}]

@@ -226,6 +226,7 @@ class Data:
         states_file: the file that has the states, if they are long; `states` is then empty when the commit is read.
         writes: the shared blocks that modulators have assigned to.
         lost: derived channels, with how many events their code could not read in its version; release 1.1.0 ignores it.
+        doubted: derived channels whose code has got events by a doubtful step, with the doubt's code and reason.
     """
 
     control: Number
@@ -242,6 +243,7 @@ class Data:
     states_file: DataFile | None = None
     writes: tuple[Change, ...] = ()
     lost: tuple[tuple[Number, Number], ...] = ()
+    doubted: tuple[tuple[Number, str, str], ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

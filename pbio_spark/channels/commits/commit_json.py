@@ -138,6 +138,7 @@ def _data_to_json(data: Data) -> Object:
         "source": data.source,
         "refused": data.refused,
         "lost": data.lost,
+        "doubted": data.doubted,
         "suspended": data.suspended,
         "made": [_made_to_json(one) for one in data.made],
         "states": None if data.states_file else states_to_json(data.states),

@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
+from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.commit import Change, Data, Held, Made
 from pbio_spark.channels.commits.groups import Groups
@@ -26,6 +27,7 @@ class Derivatives:
         made: how many events were seen and made.
         traps: the reason of the first trap of a program.
         lost: how many events the version that its code sees cannot hold.
+        doubted: the doubt about a stored step by which events have reached its code.
         states: by channel and producer, the states after deriving in order.
         basis: the states before, on which the result depends.
         due: by channel and producer, when `period` is to run next, in microseconds since 1970 UTC.
@@ -38,6 +40,7 @@ class Derivatives:
     made: dict[int, Made] = field(default_factory=dict)
     traps: dict[int, str] = field(default_factory=dict)
     lost: Counter[int] = field(default_factory=Counter)
+    doubted: dict[int, Doubt] = field(default_factory=dict)
     states: list[tuple[int, str, Held]] = field(default_factory=list)
     basis: list[tuple[int, str, Held]] = field(default_factory=list)
     due: dict[tuple[int, str], int] = field(default_factory=dict)
@@ -52,8 +55,17 @@ class Derivatives:
         is_lent = all(block in known and known[block].version == version for block, version in self.blocks.items())
         return is_held and is_lent and state.is_current(self.made.values(), now)
 
-    def report(self, child: ChannelInfo, events: Sequence[Prepared], made: Sequence[Prepared], tally: Tally) -> None:
+    def report(
+        self,
+        child: ChannelInfo,
+        events: Sequence[Prepared],
+        made: Sequence[Prepared],
+        tally: Tally,
+        doubt: Doubt | None,
+    ) -> None:
         """Count what was made of some events for a channel."""
+        if doubt is not None:
+            self.doubted[child.id] = doubt
         seen, came = (sum(one.groups.events for one in some) for some in (events, made))
         before, after = (sum(_bytes(one.groups) for one in some) for some in (events, made))
         refused = seen + tally.emitted - came - (tally.trapped - tally.runs)
@@ -80,6 +92,7 @@ class Derivatives:
         self.refused |= other.refused
         self.traps |= other.traps
         self.lost += other.lost
+        self.doubted |= other.doubted
         self.states += other.states
         self.writes |= other.writes
         for one in other.made.values():
@@ -93,6 +106,9 @@ class Derivatives:
         )
         data = Data(state.control, (), Groups(), refused=tuple(self.refused.items()), suspended=suspended)
         data = replace(data, writes=tuple(self.writes.values()), lost=tuple(self._list_lost(state).items()))
+        data = replace(
+            data, doubted=tuple((key, one.code, one.reason) for key, one in self._list_doubted(state).items())
+        )
         return replace(data, source=source, made=tuple(self.made.values()), states=tuple(self.states))
 
     def _list_lost(self, state: State) -> Counter[int]:
@@ -101,6 +117,11 @@ class Derivatives:
         for channel, count in list(lost.items()):
             lost.update({below: count for below, _ in state.descendants([channel])})
         return lost
+
+    def _list_doubted(self, state: State) -> dict[int, Doubt]:
+        """The channels below one have its doubt too."""
+        inherited = {below: one for key, one in self.doubted.items() for below, _ in state.descendants([key])}
+        return inherited | self.doubted
 
     def _plus(self, one: Made) -> None:
         known = self.made.get(one.channel)

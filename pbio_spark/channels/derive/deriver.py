@@ -18,7 +18,7 @@ import ecode
 from ecode.columns import loop_kernels
 from ecode.native import Kernel, adopt
 from ecode.support.remedies import recall_hint
-from pbio_spark.base.doubts import Strict, report_doubt, resolve_strict
+from pbio_spark.base.doubts import Doubt, Strict, report_doubt, resolve_strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.forks import fork_safe
 from pbio_spark.channels.commits.derivation import NO_BLOCK, Derivation
@@ -66,7 +66,8 @@ class Deriver:
         self.source = source or Source()
         self._formats = formats
         self._strict = strict
-        self._steps: LRUCache[tuple[Stage, Format], StageStep] = LRUCache(_LEAST_KEPT)
+        self._steps: LRUCache[tuple[Stage, Format], tuple[StageStep, Doubt | None]] = LRUCache(_LEAST_KEPT)
+        self._reported: set[Doubt] = set()
         self._loops: tuple[Kernel, ...] = ()
 
     def __setstate__(self, state: dict[str, Any]) -> None:
@@ -92,7 +93,7 @@ class Deriver:
                 own = one.of_channels([channel])
                 children = [child for child in self.children(channel, state) if not child.is_ordered]
                 for child, alike in self._alike(own, parent, children, shared, made, copied):
-                    made.report(child, [own], alike.made, alike.tally)
+                    made.report(child, [own], alike.made, alike.tally, alike.doubt)
                     if alike.tally.trapped:
                         made.lost[child.id] += self.count_lost(self.enqueue(parent, child), [own], alike.tally)
             found = [events for alike in shared.values() for events in alike.of_channels()]
@@ -126,8 +127,8 @@ class Deriver:
             key = place, _how(child), child.id not in copied
             try:
                 if key not in shared:
-                    step = self.step(self.enqueue(parent, child), events.format)
-                    shared[key] = _Shared(may_refer=key[-1])
+                    step, doubt = self.step_of(child, self.enqueue(parent, child), events.format)
+                    shared[key] = _Shared(may_refer=key[-1], doubt=doubt)
                     new.append((shared[key], step))
             except (PbioError, ecode.EcodeError) as error:
                 made.refuse(child, error, [events])
@@ -179,7 +180,7 @@ class Deriver:
         for parent, met in waiting:  # grows while it is walked
             for child in self.children(parent.id, state):
                 with suppress(PbioError):
-                    self.step(stage := self.enqueue(parent, child), met)
+                    self._compile(stage := self.enqueue(parent, child), met)
                     waiting.append((child, stage.output or met))
 
     def check(self, parent: Format, own: Format, derivation: Derivation) -> Checked:
@@ -187,7 +188,7 @@ class Deriver:
         parent's own."""
         checked = check_derivation(parent, own, derivation)
         with suppress(_NotGrantedError):
-            self.step(self._enqueue(parent, own, checked.derivation), parent)
+            self._compile(self._enqueue(parent, own, checked.derivation), parent)
         return checked
 
     def enqueue(self, parent: ChannelInfo, child: ChannelInfo) -> Stage:
@@ -211,29 +212,29 @@ class Deriver:
             stage = self._stage(own, None, how, how.dequeue, None)
         return replace(stage, lineage=child.lineage) if child.earlier or child.later else stage
 
-    def step(self, stage: Stage, form: Format) -> StageStep:
-        """A stage, compiled for events of a format. Raises what `compiled` raises."""
-        with _CACHING:
-            step = self._steps.get((stage, form))
-        if step is None:
-            self._check_steps(stage, form)
-            step = compiled(stage, form, self._formats)
-            with _CACHING:
-                self._steps[stage, form] = step
-        return step
+    def step_of(self, child: ChannelInfo, stage: Stage, form: Format) -> tuple[StageStep, Doubt | None]:
+        """A stage, compiled for events of a format; and the doubt about their way to it, for the channel's readers.
 
-    def _check_steps(self, stage: Stage, form: Format) -> None:
-        """Events that would reach the code through a doubtful step are rejected, so its readers learn of a gap.
-
-        Code that was stored before release 2.0 goes on as it was, since no hint could bring back its rejected events.
+        A live channel has no commit that could carry the doubt, so a strict source rejects the events, and subscribers
+        see a gap. Also raises what `compiled` raises.
         """
-        if stage.reads_zero:
-            return
-        code = f"{stage.filter or ''} {stage.transform or ''}"
-        for doubt in list_step_doubts(code, stage.input, form, stage.lineage, self._formats):
-            if resolve_strict(self._strict):
-                raise PbioError("PBIO_REJECTED", doubt.reason, hint=doubt.hint)
-            report_doubt(doubt, strict=False)
+        step, doubt = self._compile(stage, form)
+        if doubt is None or not child.is_live:
+            return step, doubt
+        if resolve_strict(self._strict):
+            raise PbioError("PBIO_REJECTED", doubt.reason, hint=f"{doubt.hint}, also where events are published")
+        report_doubt(doubt, strict=False, reported=self._reported)
+        return step, None
+
+    def _compile(self, stage: Stage, form: Format) -> tuple[StageStep, Doubt | None]:
+        with _CACHING:
+            known = self._steps.get((stage, form))
+        if known is None:
+            step, code = compiled(stage, form, self._formats), f"{stage.filter or ''} {stage.transform or ''}"
+            known = step, next(iter(list_step_doubts(code, stage.input, form, stage.lineage, self._formats)), None)
+            with _CACHING:
+                self._steps[stage, form] = known
+        return known
 
     def count_lost(self, stage: Stage, events: Iterable[Prepared], tally: Tally) -> int:
         """How many of the traps are not the code's own."""
@@ -290,10 +291,12 @@ class _Shared:
 
     Attributes:
         may_refer: whether they may be where the parent's are.
+        doubt: about a stored step that the parent's events have taken.
         error: why there are none.
     """
 
     may_refer: bool
+    doubt: Doubt | None
     channels: list[ChannelInfo] = field(default_factory=list)
     made: list[Prepared] = field(default_factory=list)
     tally: Tally = field(default_factory=Tally)

@@ -26,6 +26,7 @@ import numpy as np
 import ecode
 from ecode.support.remedies import Remedy
 from morph.chains.checks import add_checks
+from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.commit import Change, Held
 from pbio_spark.channels.commits.derivation import Derivation, ParameterBlock, block_to_inputs
@@ -35,11 +36,12 @@ from pbio_spark.channels.derive.check import EMITTED, period_params, shared_para
 from pbio_spark.channels.derive.derivatives import Derivatives
 from pbio_spark.channels.derive.deriver import Deriver, came_to_events, run_step
 from pbio_spark.channels.derive.plain import explaining_refusals
-from pbio_spark.channels.derive.step import EventSlice, NativeStep, Stage, Statics, Tally
+from pbio_spark.channels.derive.step import EventSlice, NativeStep, Stage, StageStep, Statics, Tally
 from pbio_spark.channels.derive.timer import Period
 from pbio_spark.channels.derive.writes import FIELD, as_run, written
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.engine.reading.request import PARAMETERS, STATE
+from pbio_spark.formats import Format
 from pbio_spark.wire.encode import encode
 from pbio_spark.wire.writer import record_to_item
 
@@ -178,6 +180,8 @@ class _Ordered:
         self.values: ParameterBlock | None = None
         if child.derivation.writes and self.master is None:
             raise PbioError("PBIO_BAD_PROGRAM", "the source cannot write to the shared block")
+        self.doubt: Doubt | None = None
+        """About a stored step by which events have reached its code."""
         self.own, self.holder = deriver.format_of(child), deriver.source.holder
         self.enqueue, self.dequeue = deriver.enqueue(parent, child), None if only == ENQUEUE else deriver.dequeue(child)
 
@@ -226,7 +230,7 @@ class _Ordered:
             if self.values == master.parameters:
                 del whole.writes[master.id]
         if self.only != ENQUEUE or tally.trapped or not made:  # `dequeue` may yet trap on them
-            whole.report(self.child, [one.events for one in arrived], made, tally)
+            whole.report(self.child, [one.events for one in arrived], made, tally, self.doubt)
         if tally.trapped:
             whole.lost[self.child.id] += self.deriver.count_lost(self.enqueue, (one.events for one in arrived), tally)
         return made
@@ -239,11 +243,16 @@ class _Ordered:
             producer = "" if report is not None and report.seen else producer
         return known.held(channel, producer)
 
+    def _step(self, stage: Stage, form: Format) -> StageStep:
+        step, doubt = self.deriver.step_of(self.child, stage, form)
+        self.doubt = self.doubt or doubt
+        return step
+
     def _steps_apart(self, arrived: Sequence[Arrived]) -> list[NativeStep] | None:
         """The steps, if all programs can process the events of all producers in one call."""
         if self.how.period is not None or self.dequeue is not None or self.master is not None:
             return None
-        steps = [self.deriver.step(self.enqueue, one.events.format) for one in arrived]
+        steps = [self._step(self.enqueue, one.events.format) for one in arrived]
         count = sum(one.events.groups.events for one in arrived)
         apart = [step for step in steps if isinstance(step, NativeStep) and step.is_apart(count)]
         return apart if len(apart) == len(steps) else None
@@ -293,7 +302,7 @@ class _Ordered:
         """The results of a stage, in the order of events."""
         made: list[Prepared] = []
         for one in events:
-            step = self.deriver.step(stage, one.format)
+            step = self._step(stage, one.format)
             with kept.of(place, step.statics) as statics:
                 made += run_step(step, one, self.child, statics, tally, self.own)
         return made

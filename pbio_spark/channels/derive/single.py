@@ -187,7 +187,7 @@ def plan_fork(deriver: Deriver, state: State, channel: int, form: Format, known:
         how, single = child.derivation, None
         assert how is not None
         with suppress(Exception):  # the batch path takes the events, or reports why not
-            step = deriver.step(deriver.enqueue(state.channels[channel], child), form)
+            step, _ = deriver.step_of(child, deriver.enqueue(state.channels[channel], child), form)
             if isinstance(step, NativeStep) and not (how.dequeue or how.writes or step.converter.programs is None):
                 key = child.id if how.is_ordered else (id(step), how.parameters.text)
                 single = alike.get(key) or SingleStep(

@@ -1,4 +1,7 @@
-"""The doubts about the stored steps by which events reach the version that the code of a derived channel sees."""
+"""The doubts about the stored steps by which events reach the version that the code of a derived channel sees.
+
+A source derives such events all the same, since no hint could bring them back. Its commit has the doubt for readers.
+"""
 
 from __future__ import annotations
 
@@ -9,6 +12,7 @@ from functools import lru_cache
 import pyarrow as pa
 
 from morph import Rejection
+from pbio_spark.base.doubt_kinds import DoubtKind, DoubtSubject
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.engine.reading.doubts.expressions import find_expression_doubts
 from pbio_spark.engine.reading.doubts.query import ReadQuery
@@ -16,6 +20,7 @@ from pbio_spark.engine.reading.names import is_mentioned
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
+from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.versioning.lineage import load_versions
 from pbio_spark.versioning.names.stability import NO_FILES
@@ -23,8 +28,13 @@ from pbio_spark.versioning.names.stability import NO_FILES
 _WHOLE_INPUT = re.compile(r"=\s*input\s*;")
 _HINT = (
     "derive from a handle of the events' own version, with code for that; "
-    "or, if the step is right, open the space with strict=False, also where events are published"
+    "or, if the step is right, open the space with strict=False"
 )
+_READERS_HINT = (
+    "derive or subscribe with code for the events' own version, on a handle of that version, and read what that gives; "
+    "or, if the step is right, open the space with strict=False, or give a read strict=false"
+)
+_KINDS = {kind.value.code: kind for kind in DoubtKind if kind.value.subject is DoubtSubject.STEPS}
 
 
 @lru_cache(maxsize=64)
@@ -32,9 +42,9 @@ def list_step_doubts(
     code: str, seen: Format, form: Format, lineage: tuple[str, ...], store: FormatStore
 ) -> list[Doubt]:
     """List the doubts for events of a format, about the fields of the version `seen` that some code uses."""
-    if form == seen or not lineage:
+    if form == seen or not (lineage or carries_transforms(form)):
         return []
-    summary = InputSummary([form], load_versions(lineage, store).describe([form]), channel=seen)
+    summary = InputSummary([form], load_versions(lineage or (seen.id.hex(),), store).describe([form]), channel=seen)
     plan = ReadPlanner.among(ReadRequest.of_type(seen, on_reject="drop"), (), store).plan(summary)
     request = plan.selection.request
     planner = None if plan.router is None else plan.router.planner_for([form])
@@ -44,3 +54,9 @@ def list_step_doubts(
     used = pa.schema(column for column in plan.selection.schema if uses_all or is_mentioned(code, column.name))
     doubts = find_expression_doubts(ReadQuery(plan, request, planner, used, [form], NO_FILES))
     return [replace(doubt, hint=_HINT) for doubt in doubts]
+
+
+def stored_to_doubt(code: str, reason: str, channel: str) -> Doubt:
+    """Return the doubt that a commit has for the readers of a derived channel."""
+    said = f"the events of {channel!r} come from code that has got its input by a doubtful step: {reason}"
+    return Doubt(_KINDS.get(code, DoubtKind.SUSPECT_CODE), said, _READERS_HINT)

@@ -37,13 +37,14 @@ class _Data(Struct):
     files: list[DataFile]
     groups: StoredGroups | None = None
     lost: Raw = Raw()
+    doubted: Raw = Raw()
     refused: Raw = Raw()
     made: tuple[_Made, ...] = ()
 
     @property
     def has_losses(self) -> bool:
-        """Whether a derived channel lacks events of the commit."""
-        return bool(self.lost or self.refused or any(made.trapped for made in self.made))
+        """Whether a derived channel lacks events of the commit, or may."""
+        return bool(self.lost or self.doubted or self.refused or any(made.trapped for made in self.made))
 
 
 class _Commit(Struct):

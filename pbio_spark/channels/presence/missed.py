@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from dataclasses import dataclass
+from typing import Literal
 
 from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.doubt_kinds import DoubtKind
@@ -21,7 +22,7 @@ log = logging.getLogger("pbio_spark.channels")
 class LossPolicy:
     """The options of a reader that decide whether missed events stop it."""
 
-    strict: Strict | None
+    strict: Strict | Literal["silent"] | None
     fail_on_loss: bool = True
 
     def report(self, reason: str, *, warns: bool = True) -> None:

@@ -14,6 +14,7 @@ from itertools import pairwise
 import numpy as np
 import pyarrow as pa
 
+from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import PUT_BACK
 from pbio_spark.channels.commits.commit import Create
@@ -79,6 +80,7 @@ class CatchUp:
         self.parent, self.start, self.stop = parent, start, child.id
         self._consumer, self._deriver, self._version = consumer, deriver, child.version
         self._stage, self._parameters = deriver.enqueue(parent, child), child.derivation.parameters.values
+        self._reported: set[Doubt] = set()
 
     def format_of(self, piece: EventRange) -> str:
         """The ID of the format of what the code makes of some events."""
@@ -115,12 +117,15 @@ class CatchUp:
     def _derive(self, piece: EventRange, events: EventSlice, tally: Tally) -> Iterator[tuple[Int64s, Encoded]]:
         """The ordinals of the events that pass, and what has become of them."""
         try:
-            step = self._deriver.step(self._stage, stored_format(piece.group.format, self._consumer.formats))
+            form = stored_format(piece.group.format, self._consumer.formats)
+            step, doubt = self._deriver.step_of(self.parent, self._stage, form)
         except PbioError as error:
             if error.code != "PBIO_REJECTED":
                 raise
             tally.add(piece.events, error.reason)
             return
+        if doubt is not None:
+            report_doubt(doubt, self._consumer.options.strict, reported=self._reported)
         for result in step.run(events, self._parameters, None, tally):
             if len(result.ordinals):
                 yield result.ordinals, events.take(result.ordinals) if result.encoded is None else result.encoded

@@ -13,16 +13,18 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Literal
 
-from pbio_spark.base.doubts import Strict
+from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.commit import Commit, Create, Data, Drop
 from pbio_spark.channels.derive.losses import LOSS
+from pbio_spark.channels.derive.step_doubts import stored_to_doubt
 from pbio_spark.channels.log.blocks import FoldBlock, Placed
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence.missed import LOSS_HINT, LossPolicy
+from pbio_spark.channels.presence.subscribers import ANONYMOUS
 from pbio_spark.channels.subscribe.data_files import gone_to_error, loss_to_error
 from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.reading import EventRange
@@ -67,7 +69,7 @@ class LogFollower:
         pattern: str | None = None,
         fail_on_loss: bool = True,
         known: int | None = None,
-        strict: Strict | None = None,
+        strict: Strict | Literal["silent"] | None = None,
     ) -> None:
         """
         Args:
@@ -77,7 +79,8 @@ class LogFollower:
             fail_on_loss: whether events that are no longer kept are an error, or are skipped with a warning.
             known: the version up to which the creation and dropping of channels is reflected in `infos`; by default the
                 last one.
-            strict: whether it is an error that a derived channel lacks events because its code has failed.
+            strict: whether it is an error that a derived channel lacks events because its code has failed, or that this
+                code has got events by a doubtful step. "silent" is for a reader that delivers no events.
         """
         self._folder = folder
         self._history = history
@@ -88,6 +91,8 @@ class LogFollower:
         self.dropped: tuple[ChannelInfo, int] | None = None
         self._pattern = None if pattern is None else re.compile(pattern)
         self._fail_on_loss = fail_on_loss
+        self._strict = strict
+        self._reported: set[Doubt] = set()
         self._policy = LossPolicy(strict, fail_on_loss)
         self._followed = self._version if known is None else known
         self._pieces: dict[int, Sequence[EventRange]] = {}
@@ -290,7 +295,14 @@ class LogFollower:
         if (data := self._losses.get(version)) is not None:
             due = {channel for channel in self.ids if start.start(channel) <= Position(version)}
             self._report_losses(version, data, due)
+            self._report_doubts(data, due)
         return self._pieces.get(version)
+
+    def _report_doubts(self, data: Data, channels: set[int]) -> None:
+        for channel, code, reason in data.doubted:
+            if channel in channels:
+                doubt = stored_to_doubt(code, reason, self.infos[channel].name.partition(ANONYMOUS)[0])
+                report_doubt(doubt, self._strict, place=self._folder.root, reported=self._reported, log=log)
 
     def _report_losses(self, version: int, data: Data, channels: set[int]) -> None:
         """Report the events of a commit from which its source has derived nothing for some channels."""
@@ -416,8 +428,9 @@ class LogFollower:
     def _entry_to_pieces(self, version: int, entry: Commit, start: LogOffset) -> Iterator[EventRange]:
         if not isinstance(entry.change, Data):
             return
-        if entry.change.lost or entry.change.refused or any(made.trapped for made in entry.change.made):
-            self._losses[version] = entry.change
+        data = entry.change
+        if data.lost or data.doubted or data.refused or any(made.trapped for made in data.made):
+            self._losses[version] = data
         for status, reasons in (("refused", entry.change.refused), ("suspended", entry.change.suspended)):
             for channel, reason in reasons:
                 if self.refusals is not None and channel in self.ids:

@@ -89,7 +89,9 @@ class ChannelLog(LogFollower):
         super().__init__(
             *where, pattern=pattern, fail_on_loss=options.fail_on_data_loss, known=known, strict=options.strict
         )
-        self._follow_again = partial(LogFollower, *where, pattern=pattern, fail_on_loss=False, known=known)
+        self._follow_again = partial(
+            LogFollower, *where, pattern=pattern, fail_on_loss=False, known=known, strict="silent"
+        )
 
     @cached_property
     def backlog(self) -> StreamLag:

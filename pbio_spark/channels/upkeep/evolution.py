@@ -183,7 +183,7 @@ class Evolution:
 
     def _check_events(self, versions: ChannelVersions, start: Position, end: Position) -> None:
         """Read the kept events whose values may not suit the new type. Those that `vacuum` removes do not matter."""
-        follower = LogFollower(self._folder, self._history, [self._info], fail_on_loss=False)
+        follower = LogFollower(self._folder, self._history, [self._info], fail_on_loss=False, strict="silent")
         files = DataFiles(self._folder, self._history, fail_on_loss=False)
 
         @cache

@@ -1,0 +1,108 @@
+"""Events that reach the code of a derived channel by a doubtful stored step: they are kept, and its readers stop."""
+
+from dataclasses import replace
+from decimal import Decimal
+
+import pytest
+
+import pbio_spark as pbio
+
+OLD = {"sale": {"is_large": "int32", "till": "int32"}}
+NEW = {"sale": {"price": {"type": "int64", "logical": "decimal(12,2)"}, "till": "int32"}}
+SHIPPED = pbio.evolve(OLD, NEW, "old.is_large = new.price > 10000; old.till = new.till;", strict=False)
+SALES = [{"price": Decimal(50), "till": 1}, {"price": Decimal(150), "till": 2}]
+TILL = {"till": {"till": "int32"}}
+COPY = "{ output.till = input.till; return input.is_large; }"
+CODES = {
+    "filter": {"filter": "{ return input.is_large; }"},
+    "transform": {"transform": COPY, "type": TILL},
+    "state": {"filter": "{ state.n += input.is_large; return state.n; }", "state": {"n": 0}},
+}
+
+
+def read_tills(root, name, strict=None):
+    subscription = pbio.ChannelSpace.open(root, strict=strict).channel(name).subscribe(start="earliest")
+    return [event.values["till"] for event in subscription.events()]
+
+
+@pytest.mark.parametrize("is_evolved", [True, False])
+@pytest.mark.parametrize("code", CODES)
+def test_readers_get_the_doubt_and_lose_nothing(tmp_path, code, is_evolved):
+    space = pbio.ChannelSpace.create(tmp_path)
+    sales = space.create_channel("sales", OLD)
+    space.derive_channel("large", sales, **CODES[code])
+    space.derive_channel("below", "large", filter="{ return input.till > 0; }")
+    space.derive_channel("tills", sales, transform="{ output.till = input.till; return input.till > 1; }", type=TILL)
+    if is_evolved:
+        space.evolve_channel("sales", SHIPPED).submit(SALES)
+    else:
+        sales.submit(SALES, format=SHIPPED)
+
+    for name in ("large", "below"):
+        with pytest.raises(pbio.PbioError, match=f"PBIO_DOUBTFUL_SCALE.*{name}.*in the stored step"):
+            read_tills(tmp_path, name)
+        assert read_tills(tmp_path, name, strict=False) == [2]
+    assert read_tills(tmp_path, "tills") == [2]
+
+
+def test_code_of_an_earlier_release_is_doubted_too(tmp_path, monkeypatch):
+    space = pbio.ChannelSpace.create(tmp_path)
+    sales, derive = space.create_channel("sales", OLD), pbio.Modulator.to_derivation
+    with monkeypatch.context() as earlier:
+        earlier.setattr(pbio.Modulator, "to_derivation", lambda *a, **k: replace(derive(*a, **k), keeps_nulls=False))
+        space.derive_channel("large", sales, **CODES["transform"])
+    space.evolve_channel("sales", SHIPPED).submit(SALES)
+
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
+        pbio.read_arrow(tmp_path, channel="large")
+    assert pbio.read_arrow(tmp_path, channel="large", strict=False).to_pylist() == [{"till": 2}]
+
+
+def test_the_doubt_outlasts_new_code_and_upkeep_even_if_no_event_has_passed(tmp_path):
+    space = pbio.ChannelSpace.create(tmp_path)
+    space.derive_channel("large", space.create_channel("sales", OLD), **CODES["transform"])
+    sales = space.evolve_channel("sales", SHIPPED)
+    sales.submit(SALES[0])
+    space.replace_channel(
+        "large", transform="{ output.till = input.till; return input.price > (long) 10000; }", type=TILL
+    )
+    later = space.channel("large").subscribe()
+    for _ in range(120):
+        sales.submit(SALES[1])
+    space.compact()
+    space.vacuum(grace=0, cut=True)
+
+    assert len(list(later.events())) == 120
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
+        read_tills(tmp_path, "large")
+
+
+def test_a_named_subscriber_stops_again_until_it_accepts_the_step(tmp_path):
+    def receive(strict=None):
+        sales = pbio.ChannelSpace.open(tmp_path, strict=strict).create_channel("sales", OLD, exist_ok=True)
+        tills = []
+        modulator = pbio.Modulator(**CODES["transform"])
+        with sales.subscribe(lambda event: tills.append(event.values["till"]), name="a", modulator=modulator) as own:
+            own.run()
+        return tills
+
+    sales = pbio.ChannelSpace.create(tmp_path).create_channel("sales", OLD)
+    assert receive() == []
+    sales.submit(SALES, format=SHIPPED)
+    for _ in range(2):
+        with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
+            receive()
+    assert receive(strict=False) == [2]
+
+
+@pytest.mark.parametrize("strict", [None, False])
+def test_a_live_source_decides_for_its_subscribers(tmp_path, strict):
+    space = pbio.ChannelSpace.create(tmp_path, strict=strict)
+    large = space.derive_channel("large", space.create_channel("sales", OLD, live=True), **CODES["transform"])
+    with large.subscribe() as subscription:
+        space.evolve_channel("sales", SHIPPED).submit(SALES[1])
+        if strict is None:
+            with pytest.raises(pbio.PbioError, match="PBIO_EVENTS_GONE"):
+                list(subscription.events(timeout=0))
+        else:
+            assert [event.values for event in subscription.events(timeout=0)] == [{"till": 2}]

@@ -37,6 +37,8 @@ _ONE = Fraction(1)
 _NUMBER = re.compile(r"-?\d*\.?\d+")
 _NO_CORRECTION = "timestamps and intervals count microseconds, and dates count days"
 _CAST = "a cast of the field or of the constant, such as (long), says that stored numbers are meant"
+_MIRRORED = str.maketrans("<>", "><")
+_CUT = "a division of integers drops the decimals before the comparison, so that 1.50 counts as 1"
 PER_SECOND = dict.fromkeys(("timestamp", "timestamp_ntz", "interval"), Fraction(10**6)) | {"date": _ONE / 86400}
 KEEPING = (*ROUNDINGS, "fabs", "hypot", "fmod", "remainder")
 """Functions whose result has the scale of their arguments."""
@@ -57,6 +59,7 @@ class Amount:
         is_open: whether it may have any scale, and so may a product with it.
         units: those that its fields state.
         converted: the product of the factors that undo the scale of a field, as in `price / 100.0`.
+        is_cut: whether a division of integers has dropped its decimals, as in `price / 100`.
     """
 
     term: Term
@@ -70,6 +73,7 @@ class Amount:
     is_open: bool = False
     units: frozenset[str] = frozenset()
     converted: Fraction = _ONE
+    is_cut: bool = False
 
 
 def find_scale_doubts(text: str, source: Record, prefix: str, target: Field) -> list[ScaleDoubt]:
@@ -97,7 +101,7 @@ def find_scale_doubts(text: str, source: Record, prefix: str, target: Field) -> 
     question = f"did you mean {corrected!r}?"
     doubts = []
     if has_mismatch:
-        reason = "the expression sees stored numbers, whose scales do not match"
+        reason = follower.reason or "the expression sees stored numbers, whose scales do not match"
         doubts.append(ScaleDoubt(reason, _NO_CORRECTION if follower.has_other_units else question))
     if constant and follower.unscaled:  # the correction has left it as it was
         scales = _NO_CORRECTION if has_times else "a decimal(10,2) of 1.50 is 150"
@@ -109,15 +113,20 @@ def find_scale_doubts(text: str, source: Record, prefix: str, target: Field) -> 
 
 def list_roundings(node: syntax.Node) -> Iterator[Fraction]:
     """Give the constants that may round a node, if it is a division: the 50 and the 99 for `/ 100`."""
+    for divisor in _list_divisors(node):
+        if isinstance(divisor, int):
+            yield from (Fraction(divisor, 2), Fraction(divisor - 1))
+
+
+def _list_divisors(node: syntax.Node) -> list[int | float]:
+    """List the constants by which a node divides."""
     divisors: list[syntax.Node] = []
     match node:
         case syntax.Binary(op="/", right=divisor) | syntax.Assign(op="/", value=divisor):
             divisors = [divisor]
         case syntax.Operations():
             divisors = [step.operand for step in node.rest if step.op == "/"]
-    for number in divisors:
-        if isinstance(number, syntax.NumberLiteral) and isinstance(number.value, int):
-            yield from (Fraction(number.value, 2), Fraction(number.value - 1))
+    return [number.value for number in divisors if isinstance(number, syntax.NumberLiteral)]
 
 
 class ScaleFollower(ABC):
@@ -126,12 +135,17 @@ class ScaleFollower(ABC):
     Attributes:
         has_other_units: whether times meet a unit such as km/h, whose factor is not followed.
         unscaled: the first constant that meets a stored number and is not corrected.
+        reason: what is wrong with the last part that has been corrected, unless scales do not match there.
     """
 
     def __init__(self, *, has_times: bool) -> None:
         self._has_times = has_times
         self.has_corrected = self.has_other_units = False
-        self.unscaled = ""
+        self.unscaled = self.reason = ""
+        self._divisors = set[int | float]()
+        """The constants by which the code has divided."""
+        self._operator = "="
+        """That by which amounts meet."""
         self._sums: dict[int, Fraction | None] = {}
         """For the offsets of the sums that are the whole value of a field, its scale."""
         self._result_scale: Fraction | None = None
@@ -155,13 +169,19 @@ class ScaleFollower(ABC):
     def read(self, node: syntax.Expression) -> Amount:
         """Return the amount of a node that `follow` does not take apart, such as a field or a constant."""
 
+    @abstractmethod
+    def _is_whole(self, node: syntax.Binary) -> bool:
+        """Whether an operation gives an integer."""
+
     def follow(self, node: syntax.Expression) -> Amount:
+        self._divisors.update(_list_divisors(node))
         match node:
             case syntax.Binary():
                 operands = self.follow(node.left), self.follow(node.right)
                 self._result_scale = self._sums.get(node.at)
                 amount, self._result_scale = self._apply(node.op, *operands), None
-                return amount
+                is_converted = node.op == "/" and 1 in list_scales(amount) - list_scales(operands[0])
+                return replace(amount, is_cut=True) if is_converted and self._is_whole(node) else amount
             case syntax.Operations():
                 steps = ((step.op, self.follow(step.operand)) for step in node.rest)
                 return reduce(lambda left, step: self._apply(step[0], left, step[1]), steps, self.follow(node.first))
@@ -262,8 +282,16 @@ class ScaleFollower(ABC):
             return None
         value = Fraction(amount.term.text)
         is_meant = self.has_corrected or (value.denominator > 1 and not model.factors)
-        is_rescaled = any(is_power(factor, 10) for factor in model.factors)
-        return value * scale if is_meant and not is_rescaled and (value * scale).denominator == 1 else None
+        is_open = self._is_converted(model) or self._may_be_one(value, model)
+        return value * scale if is_meant and not is_open and (value * scale).denominator == 1 else None
+
+    def _may_be_one(self, size: Fraction, model: Amount) -> bool:
+        """Whether a constant is as likely a stored one as an amount, as the first 100 of `(100 + rate) / 100`."""
+        return size == model.scale and size in self._divisors and self._operator in ("+", "-")
+
+    def _is_converted(self, model: Amount) -> bool:
+        """Whether its factors may have brought a decimal to another scale: to none, or to that of the field to fill."""
+        return not {_ONE, self._result_scale}.isdisjoint(list_scales(model) - {model.scale})
 
     def _keeps_scale(self, model: Amount) -> bool:
         """Whether the factors of a decimal convert nothing, as in `price * 15 / 100 + 5` for a field like `price`."""
@@ -271,7 +299,8 @@ class ScaleFollower(ABC):
 
     def _lacks_scale(self, constant: Amount, model: Amount) -> bool:
         """Whether neither side has the factor between a constant and a stored number, as `5 * 100` or `price / 100`."""
-        if not model.is_stored or (self._fits(model, Amount(Term(""), _ONE)) and not self._keeps_scale(model)):
+        is_converted = self._fits(model, Amount(Term(""), _ONE)) if self._has_times else self._is_converted(model)
+        if not model.is_stored or ((is_converted or model.scale == 1) and not self._keeps_scale(model)):
             return False
         return len(constant.factors) < 2 or not self._fits(replace(constant, is_stated=True), model)
 
@@ -292,15 +321,20 @@ class ScaleFollower(ABC):
             units = left.units | right.units
             undoes = left.term.field and left.is_stored and right.constant and factors == (1 / (left.scale or _ONE),)
             converted = factors[0] if undoes else left.converted * right.converted**power
-            product = replace(product, converted=converted)
+            product = replace(product, converted=converted, is_cut=left.is_cut or right.is_cut)
             return replace(product, is_stored=is_stored, constant=constant, is_counted=is_counted, units=units)
         if op not in ("+", "-", "%", *COMPARISONS):
             return Amount(join(op, left.term, right.term, None))
         if not self._has_times and (left.is_stored or right.is_stored):
             left, right = (self._meet(op, *pair) for pair in ((left, right), (right, left)))
+            if _compares_cut(op, left, right) or _compares_cut(op.translate(_MIRRORED), right, left):
+                self.has_corrected, self.reason = True, _CUT
+        self._operator = op
         (first, second), model = self._unify([left, right])
+        self._operator = "="
         term = join(op, first, second, None)
-        return Amount(term) if op in COMPARISONS else replace(model, term=term)
+        is_cut = op != "%" and (left.is_cut or right.is_cut)
+        return Amount(term) if op in COMPARISONS else replace(model, term=term, is_cut=is_cut)
 
     def _meet(self, op: str, amount: Amount, other: Amount) -> Amount:
         """Return an operand of a sum or a comparison with a decimal. There, `n * 0.10` converts no cents."""
@@ -333,7 +367,11 @@ class ScaleFollower(ABC):
             terms, model = self._unify(arguments)
         elif name == "sqrt" and (scale := arguments[0].scale) and not arguments[0].factors:
             model = replace(arguments[0], scale=Fraction(repr(math.sqrt(scale))))
-        return replace(model, term=Term(f"{name}({', '.join(term.text for term in terms)})"))
+        return replace(
+            model,
+            term=Term(f"{name}({', '.join(term.text for term in terms)})"),
+            is_cut=model.is_cut and name == "fabs",
+        )
 
     def _check_alike(self, amounts: Sequence[Amount]) -> None:
         """Wide decimals are chosen byte by byte, which is right among those of one scale, and zero."""
@@ -368,6 +406,10 @@ class _ExpressionFollower(ScaleFollower):
         is_rounding = len(amount.factors) == 1 and amount.factors[0] in self._roundings
         return None if is_rounding and self.spares_roundings else super()._to_stored(amount, model)
 
+    @override
+    def _is_whole(self, node: syntax.Binary) -> bool:
+        return self._reader.read(node).is_integer
+
     def correct(self, target: Field) -> str:
         self.note_sums(self._reader.tree, wanted := self.measure(Term("", field=target)))
         result = self.follow(self._reader.tree)
@@ -397,6 +439,13 @@ class _ExpressionFollower(ScaleFollower):
         if term.field and term.field.notes.units:
             self._units.add(term.field.notes.units)
         return self.measure(term)
+
+
+def _compares_cut(op: str, amount: Amount, other: Amount) -> bool:
+    """Whether the decimals that an amount has lost could change a comparison. They cannot in `price / 100 >= 2`."""
+    is_exact = op in (">=", "<") and other.constant.isdecimal() and other.term.text == other.constant
+    is_exact &= amount.term.rank == RANKS["/"] and amount.term.text.split(" / ")[1:] == [str(amount.scale)]
+    return op in COMPARISONS and amount.is_cut and amount.is_stored and not (other.is_stored or is_exact)
 
 
 def list_scales(amount: Amount) -> set[Fraction]:

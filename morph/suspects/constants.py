@@ -14,7 +14,7 @@ from typing import override
 
 from ecode.syntax import tree as syntax
 from morph.shortform.exact import COMPARISONS
-from morph.shortform.scales import Amount, ScaleFollower, is_power, list_roundings, list_scales
+from morph.shortform.scales import Amount, ScaleFollower, list_roundings, list_scales
 from morph.shortform.terms import RANKS, Term
 from morph.suspects.lines import Assignment, Correction, ProgramText, ValueMistake, apply_corrections, walk_syntax
 from morph.suspects.program_flow import HeldValue, ProgramFlow
@@ -35,8 +35,6 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
         ScaleFollower.__init__(self, has_times=has_times)
         ProgramFlow.__init__(self, text)
         self._mistakes: dict[tuple[int, Path], ValueMistake] = {}
-        self._operator = "="
-        """That by which a constant meets another amount."""
         self._stored_numbers = _list_roundings(text.body)
         """The whole constants that round a quotient, or that the cast of a decimal has been compared with."""
         self._comparisons: dict[int, Correction] = {}
@@ -47,14 +45,15 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
         self._checking = set[int]()
         """The offsets of the assignments that are being corrected."""
         self._is_in_round = False
-        self._reason = ""
-        """What is wrong with the last constant that has been corrected."""
+        self._at = 0
+        """The offset of the last sum or assignment of constants that has been entered."""
 
     def _check_constants(self, node: Assignment, wanted: Amount, path: Path | None = None) -> None:
         """Note an assignment of constants that count as the stored numbers of a decimal."""
         if node.value is None or node.at in self._checking:  # as for `h = -h`
             return
         self._checking.add(node.at)
+        self._at = node.at
         was_corrected = self.has_corrected  # which is about the expression that reads the constants
         correction = self._correct_constants(node, node.value, wanted)
         self.has_corrected = was_corrected
@@ -77,7 +76,7 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
         return whole._replace(meant=apply_corrections(whole.written, shifted))
 
     def _take_reason(self) -> str:
-        reason, self._reason = self._reason, ""
+        reason, self.reason = self.reason, ""
         return reason
 
     def _meet_constants(self, place: Path, writes: Sequence[HeldValue[Amount]], amount: Amount) -> Amount:
@@ -114,7 +113,7 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
         is_meant = bool(amount.factors) and self._is_meant(size, f"{float(size)}", model)
         if amount.is_open or has_factor or is_meant or not self._counts_stored(model):
             return amount
-        self.has_corrected, self._reason = True, f"the constant {amount.term.text} counts as a stored number"
+        self.has_corrected, self.reason = True, f"the constant {amount.term.text} counts as a stored number"
         return Amount(self._spell_product(amount.term, int(model.scale or 1)))
 
     @override
@@ -123,14 +122,23 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
         text, scale, (size,) = amount.term.text, model.scale or 1, amount.factors
         if not self._counts_stored(model) or self._is_meant(size, text, model):
             return None
-        self._reason = f"the constant {text} counts as a stored number, and so means {float(size / scale):.15g}"
+        reason = f"the constant {text} counts as a stored number, and so means {float(size / scale):.15g}"
+        if self._may_be_one(size, model):
+            hint = f"write `(long) {text}` in that sum if it is to mean 1, or `(long) {size * scale}` for {text}"
+            self._mistakes[self._at, ()] = ValueMistake(self._at, None, reason, None, hint)
+            return None
+        self.reason = reason
         return size * scale * (-1 if text.startswith("-") else 1)
 
     def _counts_stored(self, model: Amount) -> bool:
-        """Whether an amount is a stored number with decimals, which no power of ten may have converted."""
-        scale = model.scale or 1
-        is_converted = any(is_power(own / scale, 10) for own in list_scales(model) - {scale})
-        return model.is_stored and scale > 1 and (self._keeps_scale(model) or not is_converted)
+        """Whether an amount is a stored number with decimals, which its factors have not converted."""
+        return (
+            model.is_stored and (model.scale or 1) > 1 and (self._keeps_scale(model) or not self._is_converted(model))
+        )
+
+    @override
+    def _is_whole(self, node: syntax.Binary) -> bool:
+        return node.at in self.text.whole_operations
 
     def _is_meant(self, size: Fraction, text: str, model: Amount) -> bool:
         """Whether a constant rounds, is the offset of a temperature, or repeats the limit of a cast."""

@@ -148,7 +148,8 @@ class _ScaleFlow(ConstantFlow):
         correction = None
         op = node.op if isinstance(node, syntax.Assign) else ""
         if not (write.part or write.value.is_wide or (wanted and wanted.is_wide) or term.text.startswith("&")):
-            has_fraction = " / " in term.text or node.at in self.text.float_assignments
+            is_truth = RANKS["?"] < term.rank <= RANKS["<"]
+            has_fraction = (" / " in term.text and not is_truth) or node.at in self.text.float_assignments
             is_cut = has_fraction and node.at in self.text.whole_operations
             value = self.text.spell_rounded(term, is_added=op in ("+", "-")) if is_cut else term.text
             if is_cut and path is not None and self._is_date(path):  # the day that it is in, not the nearest
@@ -270,6 +271,8 @@ class _ScaleFlow(ConstantFlow):
                     self._comparisons[node.at] = self.text.correct(node, amount.term.text, node)
                 self.has_corrected |= was_corrected
                 return amount
+            case syntax.Binary(op="+" | "-"):
+                self._at = node.at
             case syntax.Call(function=syntax.Name(name=name)) if name not in (*KEEPING, "sqrt"):
                 return Amount(self.text.quote(node), is_open=True)
             case syntax.Call(function=syntax.Name(name="round")):
@@ -285,9 +288,9 @@ class _ScaleFlow(ConstantFlow):
     @contextmanager
     def _as_written(self) -> Iterator[None]:
         """Forget the corrections of a part, and those of the constants that it reads."""
-        before = self.has_corrected, self._reason, dict(self._mistakes), dict(self._comparisons)
+        before = self.has_corrected, self.reason, dict(self._mistakes), dict(self._comparisons)
         yield
-        self.has_corrected, self._reason, self._mistakes, self._comparisons = before
+        self.has_corrected, self.reason, self._mistakes, self._comparisons = before
 
     def _is_refusal(self, node: syntax.Expression) -> bool:
         return isinstance(node, syntax.Binary) and self.text.quote(node).text in (TRAP, OVERFLOW)
@@ -343,14 +346,16 @@ class _ScaleFlow(ConstantFlow):
     def _join(self, writes: Sequence[HeldValue[Amount]], term: Term) -> Amount:
         """Return the amount of a variable. A write in another scale than the rest is corrected where it stands."""
         if len(writes) <= 1:
-            return replace(writes[0].value, term=term, constant="") if writes else Amount(term, is_open=True)
+            return (
+                replace(writes[0].value, term=term, constant="", is_cut=False) if writes else Amount(term, is_open=True)
+            )
         was_corrected, self.has_corrected = self.has_corrected, False
         terms, model = self._unify([replace(write.value, constant="") for write in writes])
         for write, meant in zip(writes, terms, strict=True):
             if meant != write.value.term:
                 self._note(replace(write, value=replace(write.value, term=meant)), None)
         self.has_corrected = was_corrected
-        return replace(model, term=term)
+        return replace(model, term=term, is_cut=False)
 
     @override
     def _apply(self, op: str, left: Amount, right: Amount) -> Amount:
@@ -365,10 +370,7 @@ class _ScaleFlow(ConstantFlow):
             return Amount(join(op, left.term, right.term, None), is_open=True)
         if op in COMPARISONS and is_beside_cast:
             self._stored_numbers.update(factor for one in (left, right) if one.constant for factor in one.factors)
-        self._operator = op
-        amount = super()._apply(op, left, right)
-        self._operator = "="
-        return amount
+        return super()._apply(op, left, right)
 
     @override
     def _call(self, name: str, arguments: Sequence[Amount]) -> Amount:

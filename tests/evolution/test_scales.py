@@ -61,7 +61,7 @@ def test_the_corrected_expression_gives_what_was_meant(tmp_path, caplog, type_, 
     [
         *((MONEY, text) for text in ("price * n / 100", "price + fee / 100", "round(price * 1.2)", "0")),
         *((MONEY, text) for text in ("(long) price - 1", "price - (long) 1", "price + 5 * 100")),
-        *(("int8", text) for text in ("price > 0", "price / 100 > 5", "price > 0 && n > 5", "price > weight * 2")),
+        *(("int8", text) for text in ("price > 0", "price / 100 >= 5", "price > 0 && n > 5", "price > weight * 2")),
         *(("int8", text) for text in ("(end - start) / 60000000 > 5", "(long) end - (long) start > 5")),
         *(("timestamp", text) for text in ("(long) start + 5", "start + 3600 * 1000000")),
         ("int64", "(end - start) / 60000000"),

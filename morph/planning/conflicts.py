@@ -8,8 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from dataclasses import fields
 from typing import NamedTuple
 
+from ecode.typed import Constant, Typed, Variable
+from ecode.typed.walking import is_null_number
 from morph.effects import Computed, Linear, effect_to_assignment
 from morph.errors import MorphError, Problem
 from morph.history import History
@@ -68,6 +71,7 @@ def find_differences(graph: TransformGraph, route: Route, other: Route) -> list[
     has_same_start = graph.type_of(route[0].source) == graph.type_of(other[0].source)
     with_code = has_same_start and graph.type_of(route[-1].target) == graph.type_of(other[-1].target)
     try:
+        with_code = with_code and _list_trees(graph, route) != _list_trees(graph, other)
         ours = _summarise(graph, route, with_code)
         theirs = _summarise(graph, other, with_code)
     except MorphError:
@@ -86,3 +90,20 @@ def _summarise(graph: TransformGraph, route: Route, with_code: bool) -> dict[Pat
         code = words if isinstance(effect, Computed) and with_code else ()
         summary[path] = _FieldSummary(effect.sources & inputs.keys(), scale, code)
     return summary
+
+
+def _list_trees(graph: TransformGraph, route: Route) -> list[object]:
+    """List what is equal for programs that differ only in layout, or in a cast that does nothing, as `(long) 100`."""
+    return [_strip(program.checked.body, program.source) for program in map(graph.program, route)]
+
+
+def _strip(part: object, source: str) -> object:
+    """Return a part of a typed tree without its offsets."""
+    match part:
+        case tuple():
+            return tuple(_strip(one, source) for one in part)
+        case Constant():
+            return part.type, repr(part.value), part.given in (None, part.value), is_null_number(part, source)
+        case Typed() | Variable():
+            return type(part), *(_strip(getattr(part, one.name), source) for one in fields(part) if one.name != "at")
+    return part

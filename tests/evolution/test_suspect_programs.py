@@ -155,7 +155,7 @@ def test_evolve_refuses_a_program_and_the_line_in_the_hint_gives_what_was_meant(
         (MONEY, "old.x = new.price * new.n + (long) 500;"),
         (MONEY, "old.x = (new.fee + 50) / 100;"),
         (MONEY, "old.x = new.price; if ((long) new.price > 10000) old.x = 10000;"),
-        (MONEY, "old.x = new.price; if (new.price / 100 > 100 || new.price % 100 == 50) old.x = 0;"),
+        (MONEY, "old.x = new.price; if (new.price / 100 >= 100 || new.price % 100 == 50) old.x = 0;"),
         (MONEY, "int half = 50, k = 100; old.x = (new.fee + half) / k;"),
         (MONEY, "double v = new.price * 1.19; v += 0.5; old.x = v;"),
         (MONEY, "long k[2] = {1, 100}; old.x = new.fee / k[new.ok];"),
@@ -461,3 +461,96 @@ def test_state_that_adds_decimals_starts_at_zero_or_has_a_cast(tmp_path):
     sums = space.derive_channel("sums", sales, transform=text, type=sale, state={"sum": 50000})
     sales.submit({"price": Decimal("0.99")}, producer="till")
     assert [event.values for event in sums.subscribe(start="earliest").events()] == [{"price": Decimal("500.99")}]
+
+
+@pytest.mark.parametrize(
+    ("condition", "meant"),
+    [
+        ("price / 10 > 1", 0),
+        ("price * 100 > 500", 0),
+        ("price / 1000.0 < 1", 1),
+        ("price / 100 > 1", 1),
+        ("price / 100 == 1", 0),
+        ("1 >= price / 100", 0),
+        ("-price / 100 < -1", 1),
+        ("price * ok / 100 > ok", 1),
+        ("price / 100 * n >= 50", 1),
+    ],
+)
+def test_a_comparison_of_a_scaled_decimal_is_doubted(tmp_path, condition, meant):
+    text = program(f"old.x = {re.sub('[a-z]+', r'new.\g<0>', condition)};")
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE") as caught:
+        pbio.evolve(older("int32"), NEW, text)
+    write(tmp_path / "1.ffs", pbio.evolve(older("int32"), NEW, paste(text, caught.value.hint)), ROW)
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE") as caught:
+        pbio.evolve(older("int32"), NEW, changes={"x": condition})
+    corrected = re.search("did you mean '(.*?)'", caught.value.hint)[1]
+    write(tmp_path / "2.ffs", pbio.evolve(older("int32"), NEW, changes={"x": corrected}), ROW)
+    assert read_x(tmp_path / "1.ffs", "int32") == read_x(tmp_path / "2.ffs", "int32") == [meant]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "old.x = new.price / 100 >= 1;",
+        "old.x = 2 > new.price / 100;",
+        "old.x = (long) (new.price / 100) == 1;",
+        "long whole = new.price / 100; old.x = whole == 1;",
+        "old.x = new.price / 100 % 2 == 1;",
+        "old.x = new.price / 100 * 100 != new.price;",
+        "old.x = new.n / 100 == 0;",
+    ],
+)
+def test_a_quotient_whose_lost_decimals_are_meant_or_do_not_matter_is_silent(tmp_path, text):
+    write(tmp_path / "1.ffs", pbio.evolve(older("int32"), NEW, program(text)), ROW)
+    assert read_x(tmp_path, "int32") == [1]
+
+
+def test_a_constant_that_may_be_a_stored_one_gets_both_spellings(tmp_path):
+    text = program("old.x = new.weight * (10000 + new.fee) / 10000;")
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE") as caught:
+        pbio.evolve(older(MONEY), NEW, text)
+    one, amount = re.findall("`(.*?)`", caught.value.hint)
+    for spelling, meant in ((one, "2.50"), (amount, "20000.50")):
+        write(tmp_path / "1.ffs", pbio.evolve(older(MONEY), NEW, text.replace("(10000", f"({spelling}")), ROW)
+        assert read_x(tmp_path, MONEY) == [Decimal(meant)]
+
+
+@pytest.mark.parametrize(("again", "is_same"), [("(long) 100", True), ("(long) 10000", False)])
+def test_a_step_that_only_gains_a_cast_is_the_same_program(tmp_path, again, is_same):
+    for name, limit in (("1.ffs", "100"), ("2.ffs", again)):
+        text = program(f"old.x = new.price > {limit};")
+        write(tmp_path / name, pbio.evolve(older("int32"), NEW, text, strict=False), ROW)
+    if is_same:
+        assert read_x(tmp_path, "int32", strict=False) == [1, 1]
+    else:
+        with pytest.raises(pbio.PbioError, match="PBIO_TWO_PROGRAMS"):
+            read_x(tmp_path, "int32", strict=False)
+
+
+def test_the_hints_for_code_with_state_that_gains_a_cast_lose_no_event(tmp_path):
+    def receive(limit, strict=None):
+        prices, code = [], f"{{ state.n += input.price > {limit}; return state.n % 2; }}"
+        sales = pbio.ChannelSpace.open(tmp_path, strict=strict).channel("sales")
+        modulator = pbio.Modulator(filter=code, state={"n": 0})
+        with sales.subscribe(lambda event: prices.append(event.values["price"]), name="a", modulator=modulator) as own:
+            own.run()
+        return prices
+
+    sales = pbio.ChannelSpace.create(tmp_path).create_channel("sales", {"sale": {"price": MONEY}})
+    receive("100", strict=False)
+    sales.submit([{"price": Decimal(price)} for price in (2, 3, 4)])
+    with pytest.raises(pbio.PbioError, match=r"PBIO_EVENTS_GONE(?s:.*)subscribe as before.*strict=False"):
+        receive("(long) 100")
+    assert receive("100", strict=False) == [2, 4]
+
+
+def test_a_derived_channel_whose_code_gains_a_cast_is_sent_to_replace_channel(tmp_path):
+    space = pbio.ChannelSpace.create(tmp_path, strict=False)
+    sales = space.create_channel("sales", {"sale": {"price": MONEY}})
+    space.derive_channel("large", sales, filter="{ return input.price > 100; }")
+    space, cast = pbio.ChannelSpace.open(tmp_path), "{ return input.price > (long) 100; }"
+    with pytest.raises(pbio.PbioError, match=r"PBIO_CHANNEL_EXISTS(?s:.*)replace_channel"):
+        space.derive_channel("large", "sales", filter=cast, exist_ok=True)
+    space.replace_channel("large", filter=cast)
+    assert space.derive_channel("large", "sales", filter=cast, exist_ok=True).name == "large"

@@ -25,16 +25,19 @@ class LossPolicy:
     strict: Strict | Literal["silent"] | None
     fail_on_loss: bool = True
 
-    def report(self, reason: str, *, warns: bool = True) -> None:
+    def report(self, reason: str, *, warns: bool = True, other_way: str = "") -> None:
         """Warn of missed events, or raise PBIO_EVENTS_GONE.
 
         Call this before the reader's position moves past them, so that a restart fails again.
 
         Args:
             warns: False if another warning tells of them.
+            other_way: how the reader can get them.
         """
         if self.fail_on_loss:
-            doubt = Doubt(DoubtKind.EVENTS_MISSED, reason, LOSS_HINT)
+            doubt = Doubt(
+                DoubtKind.EVENTS_MISSED, reason, Remedies(other_way, LOSS_HINT, by="; or, ") if other_way else LOSS_HINT
+            )
             report_doubt(doubt, self.strict, reported=None if warns else {doubt}, log=log)
         elif warns:
             log.warning("%s", reason, extra={"code": "PBIO_EVENTS_GONE"})

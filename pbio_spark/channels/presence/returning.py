@@ -20,6 +20,9 @@ from pbio_spark.wire.resync import numbered
 log = logging.getLogger("pbio_spark.channels")
 
 GONE = "they are no longer kept"
+AS_BEFORE = (
+    "to get them, subscribe as before; if the earlier code is doubted but right, open the space with strict=False"
+)
 
 
 def find_last_position(
@@ -52,7 +55,14 @@ def _in_parent(history: CommitHistory, parent: int, subscriber: Subscriber) -> P
 
 
 def report_missed(
-    history: CommitHistory, parent: ChannelInfo, name: str, start: Position, end: int, why: str, policy: LossPolicy
+    history: CommitHistory,
+    parent: ChannelInfo,
+    name: str,
+    start: Position,
+    end: int,
+    why: str,
+    policy: LossPolicy,
+    other_way: str = "",
 ) -> None:
     """Report the events of a channel that a subscriber misses, from a position to before the commit `end`."""
     reader = Subscriber(parent.id, name, start, seen=0, expires_after=1)
@@ -65,7 +75,9 @@ def report_missed(
     else:
         return
     events = f"{missed} of {parent.name!r} from {start} on"
-    policy.report(f"the subscriber {name!r} misses {events}, which came before its present code: {why}")
+    policy.report(
+        f"the subscriber {name!r} misses {events}, which came before its present code: {why}", other_way=other_way
+    )
 
 
 def warn_of_backlog(history: CommitHistory, channel: int, name: str, position: Position) -> None:

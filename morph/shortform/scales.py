@@ -60,6 +60,7 @@ class Amount:
         units: those that its fields state.
         converted: the product of the factors that undo the scale of a field, as in `price / 100.0`.
         is_cut: whether a division of integers has dropped its decimals, as in `price / 100`.
+        is_quotient: whether it is the result of that division, with nothing added or multiplied.
     """
 
     term: Term
@@ -74,6 +75,7 @@ class Amount:
     units: frozenset[str] = frozenset()
     converted: Fraction = _ONE
     is_cut: bool = False
+    is_quotient: bool = False
 
 
 def find_scale_doubts(text: str, source: Record, prefix: str, target: Field) -> list[ScaleDoubt]:
@@ -113,12 +115,12 @@ def find_scale_doubts(text: str, source: Record, prefix: str, target: Field) -> 
 
 def list_roundings(node: syntax.Node) -> Iterator[Fraction]:
     """Give the constants that may round a node, if it is a division: the 50 and the 99 for `/ 100`."""
-    for divisor in _list_divisors(node):
+    for divisor in list_divisors(node):
         if isinstance(divisor, int):
             yield from (Fraction(divisor, 2), Fraction(divisor - 1))
 
 
-def _list_divisors(node: syntax.Node) -> list[int | float]:
+def list_divisors(node: syntax.Node) -> list[int | float]:
     """List the constants by which a node divides."""
     divisors: list[syntax.Node] = []
     match node:
@@ -142,8 +144,10 @@ class ScaleFollower(ABC):
         self._has_times = has_times
         self.has_corrected = self.has_other_units = False
         self.unscaled = self.reason = ""
-        self._divisors = set[int | float]()
-        """The constants by which the code has divided."""
+        self._divisors: tuple[int | float, ...] = ()
+        """The constants that divide the part that is being followed."""
+        self._at = 0
+        """The offset of the last operation."""
         self._operator = "="
         """That by which amounts meet."""
         self._sums: dict[int, Fraction | None] = {}
@@ -174,14 +178,9 @@ class ScaleFollower(ABC):
         """Whether an operation gives an integer."""
 
     def follow(self, node: syntax.Expression) -> Amount:
-        self._divisors.update(_list_divisors(node))
         match node:
             case syntax.Binary():
-                operands = self.follow(node.left), self.follow(node.right)
-                self._result_scale = self._sums.get(node.at)
-                amount, self._result_scale = self._apply(node.op, *operands), None
-                is_converted = node.op == "/" and 1 in list_scales(amount) - list_scales(operands[0])
-                return replace(amount, is_cut=True) if is_converted and self._is_whole(node) else amount
+                return self._follow_operation(node)
             case syntax.Operations():
                 steps = ((step.op, self.follow(step.operand)) for step in node.rest)
                 return reduce(lambda left, step: self._apply(step[0], left, step[1]), steps, self.follow(node.first))
@@ -203,6 +202,19 @@ class ScaleFollower(ABC):
             case syntax.Call(function=syntax.Name(name=name)) if node.arguments:
                 return self._call(name, list(map(self.follow, node.arguments)))
         return self.read(node)
+
+    def _follow_operation(self, node: syntax.Binary) -> Amount:
+        around = self._divisors
+        self._divisors = (*around, *list_divisors(node))
+        left = self.follow(node.left)
+        self._divisors = around
+        right = self.follow(node.right)
+        self._result_scale, self._at = self._sums.get(node.at), node.at
+        amount, self._result_scale = self._apply(node.op, left, right), None
+        is_converted = node.op == "/" and 1 in list_scales(amount) - list_scales(left)
+        if is_converted and self._is_whole(node) and not _is_rounded(node):
+            return replace(amount, is_cut=True, is_quotient=True)
+        return amount
 
     def measure(self, term: Term) -> Amount:
         """Of a field or a constant."""
@@ -269,8 +281,7 @@ class ScaleFollower(ABC):
         """A constant in the scale of what it meets, or else as it is. Other amounts stay."""
         if (stored := self._to_stored(amount, model)) is not None:
             self.has_corrected = True
-            text = f"(long) {stored}" if stored.denominator == 1 else f"(double) {float(stored)!r}"
-            return Amount(Term(text, RANKS["!"]))
+            return Amount(Term(spell_stored(stored), RANKS["!"]))
         if amount.constant and self._lacks_scale(amount, model):
             self.unscaled = self.unscaled or amount.constant
         return amount
@@ -282,7 +293,7 @@ class ScaleFollower(ABC):
             return None
         value = Fraction(amount.term.text)
         is_meant = self.has_corrected or (value.denominator > 1 and not model.factors)
-        is_open = self._is_converted(model) or self._may_be_one(value, model)
+        is_open = any(is_power(factor, 10) for factor in model.factors) or self._may_be_one(value, model)
         return value * scale if is_meant and not is_open and (value * scale).denominator == 1 else None
 
     def _may_be_one(self, size: Fraction, model: Amount) -> bool:
@@ -326,15 +337,15 @@ class ScaleFollower(ABC):
         if op not in ("+", "-", "%", *COMPARISONS):
             return Amount(join(op, left.term, right.term, None))
         if not self._has_times and (left.is_stored or right.is_stored):
-            left, right = (self._meet(op, *pair) for pair in ((left, right), (right, left)))
             if _compares_cut(op, left, right) or _compares_cut(op.translate(_MIRRORED), right, left):
                 self.has_corrected, self.reason = True, _CUT
+            left, right = (self._meet(op, *pair) for pair in ((left, right), (right, left)))
         self._operator = op
         (first, second), model = self._unify([left, right])
         self._operator = "="
         term = join(op, first, second, None)
         is_cut = op != "%" and (left.is_cut or right.is_cut)
-        return Amount(term) if op in COMPARISONS else replace(model, term=term, is_cut=is_cut)
+        return Amount(term) if op in COMPARISONS else replace(model, term=term, is_cut=is_cut, is_quotient=False)
 
     def _meet(self, op: str, amount: Amount, other: Amount) -> Amount:
         """Return an operand of a sum or a comparison with a decimal. There, `n * 0.10` converts no cents."""
@@ -441,10 +452,26 @@ class _ExpressionFollower(ScaleFollower):
         return self.measure(term)
 
 
+def _is_rounded(quotient: syntax.Binary) -> bool:
+    """Whether the dividend has a constant that rounds the quotient, as in `(price + 50) / 100`."""
+    waiting: list[syntax.Node] = [quotient.left]
+    for node in waiting:  # grows while it is walked
+        match node:
+            case syntax.Binary(op="+" | "-"):
+                waiting += node.left, node.right
+            case syntax.Conditional():
+                waiting += node.then, node.otherwise
+            case syntax.Cast() | syntax.Unary():
+                waiting.append(node.operand)
+    roundings = set(list_roundings(quotient))
+    return any(isinstance(node, syntax.NumberLiteral) and node.value in roundings for node in waiting)
+
+
 def _compares_cut(op: str, amount: Amount, other: Amount) -> bool:
     """Whether the decimals that an amount has lost could change a comparison. They cannot in `price / 100 >= 2`."""
-    is_exact = op in (">=", "<") and other.constant.isdecimal() and other.term.text == other.constant
-    is_exact &= amount.term.rank == RANKS["/"] and amount.term.text.split(" / ")[1:] == [str(amount.scale)]
+    is_whole = other.scale in (None, 1) and not other.is_stated and all(one.denominator == 1 for one in other.factors)
+    is_positive = bool(other.scale or other.factors) and not other.term.text.startswith("-")
+    is_exact = op in (">=", "<") and amount.is_quotient and is_whole and is_positive
     return op in COMPARISONS and amount.is_cut and amount.is_stored and not (other.is_stored or is_exact)
 
 
@@ -454,6 +481,10 @@ def list_scales(amount: Amount) -> set[Fraction]:
     for factor in amount.factors[:12]:
         scales |= {scale * factor for scale in scales}
     return scales
+
+
+def spell_stored(number: Fraction) -> str:
+    return f"(long) {number}" if number.denominator == 1 else f"(double) {float(number)!r}"
 
 
 def is_scaled(notes: Notes) -> bool:

@@ -14,7 +14,7 @@ from typing import override
 
 from ecode.syntax import tree as syntax
 from morph.shortform.exact import COMPARISONS
-from morph.shortform.scales import Amount, ScaleFollower, list_roundings, list_scales
+from morph.shortform.scales import Amount, ScaleFollower, is_power, list_roundings, list_scales, spell_stored
 from morph.shortform.terms import RANKS, Term
 from morph.suspects.lines import Assignment, Correction, ProgramText, ValueMistake, apply_corrections, walk_syntax
 from morph.suspects.program_flow import HeldValue, ProgramFlow
@@ -45,8 +45,6 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
         self._checking = set[int]()
         """The offsets of the assignments that are being corrected."""
         self._is_in_round = False
-        self._at = 0
-        """The offset of the last sum or assignment of constants that has been entered."""
 
     def _check_constants(self, node: Assignment, wanted: Amount, path: Path | None = None) -> None:
         """Note an assignment of constants that count as the stored numbers of a decimal."""
@@ -113,6 +111,8 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
         is_meant = bool(amount.factors) and self._is_meant(size, f"{float(size)}", model)
         if amount.is_open or has_factor or is_meant or not self._counts_stored(model):
             return amount
+        if self._note_readings(amount.term.text, size, model):
+            return amount
         self.has_corrected, self.reason = True, f"the constant {amount.term.text} counts as a stored number"
         return Amount(self._spell_product(amount.term, int(model.scale or 1)))
 
@@ -122,13 +122,30 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
         text, scale, (size,) = amount.term.text, model.scale or 1, amount.factors
         if not self._counts_stored(model) or self._is_meant(size, text, model):
             return None
-        reason = f"the constant {text} counts as a stored number, and so means {float(size / scale):.15g}"
-        if self._may_be_one(size, model):
-            hint = f"write `(long) {text}` in that sum if it is to mean 1, or `(long) {size * scale}` for {text}"
-            self._mistakes[self._at, ()] = ValueMistake(self._at, None, reason, None, hint)
+        if self._note_readings(text, size, model):
             return None
-        self.reason = reason
+        self.reason = f"the constant {text} counts as a stored number, and so means {float(size / scale):.15g}"
         return size * scale * (-1 if text.startswith("-") else 1)
+
+    def _note_readings(self, text: str, size: Fraction, model: Amount) -> bool:
+        """Note a constant that may mean several numbers, and so gets no corrected line. Return False for any other."""
+        if hint := self._spell_readings(size, model):
+            reason = f"the constant {text} counts as a stored number"
+            self._mistakes[self._at, ()] = ValueMistake(self._at, None, reason, None, hint)
+        return bool(hint)
+
+    def _spell_readings(self, size: Fraction, model: Amount) -> str:
+        scale, text = model.scale or Fraction(1), f"{float(size):.15g}"
+        if self._may_be_one(size, model):
+            return f"for {text}, write `{spell_stored(size)}` if it means 1, or else `{spell_stored(size * scale)}`"
+        factor = math.prod((one for one in model.factors if is_power(one, 10)), start=Fraction(1))
+        if factor == 1 or self._keeps_scale(model):
+            return ""
+        return (
+            f"for an amount of {text}, write `{spell_stored(size * scale * factor)}` if the power of ten only "
+            f"converts the scale, or `{spell_stored(size * scale)}` if that changes the amount; "
+            f"for the stored number, write `{spell_stored(size)}`"
+        )
 
     def _counts_stored(self, model: Amount) -> bool:
         """Whether an amount is a stored number with decimals, which its factors have not converted."""

@@ -32,7 +32,7 @@ from morph.shortform.exact import COMPARISONS
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.factors import units_to_scale
 from morph.shortform.numbers import count_decimals
-from morph.shortform.scales import KEEPING, PER_SECOND, Amount, is_scaled, list_scales
+from morph.shortform.scales import KEEPING, PER_SECOND, Amount, is_scaled, list_divisors, list_scales
 from morph.shortform.terms import RANKS, Term, join
 from morph.suspects.constants import CAST, ConstantFlow, list_results
 from morph.suspects.lines import Assignment, ProgramText, ValueMistake, walk_syntax
@@ -90,6 +90,7 @@ class _ScaleFlow(ConstantFlow):
         self._kept = kept
         fixed = {place: field for place, field in self.list_fields(Mode.STATE).items() if place in plain}
         self._parameters = {} if has_times else self.list_fields(Mode.PARAM) | fixed
+        self._all_divisors = tuple(one for node in walk_syntax(text.body) for one in list_divisors(node))
         self._has_cast = False
         """Whether the current value has cast a stored number. A plain number that is added to it is then one too."""
         self._unrounded: dict[HeldValue[Amount], HeldValue[Amount]] = {}
@@ -209,9 +210,13 @@ class _ScaleFlow(ConstantFlow):
         if isinstance(node, syntax.Assign) and node.op in ("+", "-"):
             earlier, value = self.find_writes(place), node.value
         self.has_corrected = self._has_cast = False
+        self._at, around = node.at, self._divisors
         if place in self.outputs:
             self.note_sums(value, self._measure_field(self.outputs[place], ""))
+        else:
+            self._divisors = self._all_divisors  # any of which may divide the variable
         amount = self.follow(value)
+        self._divisors = around
         is_product = isinstance(value, syntax.Binary) and value.op in ("*", "/")
         if self.loops and place and is_product and self.reads(value, place):  # once for each round
             amount = Amount(amount.term, is_open=True)
@@ -271,8 +276,6 @@ class _ScaleFlow(ConstantFlow):
                     self._comparisons[node.at] = self.text.correct(node, amount.term.text, node)
                 self.has_corrected |= was_corrected
                 return amount
-            case syntax.Binary(op="+" | "-"):
-                self._at = node.at
             case syntax.Call(function=syntax.Name(name=name)) if name not in (*KEEPING, "sqrt"):
                 return Amount(self.text.quote(node), is_open=True)
             case syntax.Call(function=syntax.Name(name="round")):

@@ -466,9 +466,7 @@ def test_state_that_adds_decimals_starts_at_zero_or_has_a_cast(tmp_path):
 @pytest.mark.parametrize(
     ("condition", "meant"),
     [
-        ("price / 10 > 1", 0),
-        ("price * 100 > 500", 0),
-        ("price / 1000.0 < 1", 1),
+        ("weight / price > 1", 1),
         ("price / 100 > 1", 1),
         ("price / 100 == 1", 0),
         ("1 >= price / 100", 0),
@@ -477,7 +475,7 @@ def test_state_that_adds_decimals_starts_at_zero_or_has_a_cast(tmp_path):
         ("price / 100 * n >= 50", 1),
     ],
 )
-def test_a_comparison_of_a_scaled_decimal_is_doubted(tmp_path, condition, meant):
+def test_a_comparison_that_has_dropped_the_decimals_is_doubted(tmp_path, condition, meant):
     text = program(f"old.x = {re.sub('[a-z]+', r'new.\g<0>', condition)};")
     with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE") as caught:
         pbio.evolve(older("int32"), NEW, text)
@@ -499,6 +497,10 @@ def test_a_comparison_of_a_scaled_decimal_is_doubted(tmp_path, condition, meant)
         "old.x = new.price / 100 % 2 == 1;",
         "old.x = new.price / 100 * 100 != new.price;",
         "old.x = new.n / 100 == 0;",
+        "old.x = (new.price + 50) / 100 == 2;",
+        "old.x = (new.price + 99) / 100 > 1;",
+        "old.x = new.price / 100L >= new.ok;",
+        "old.x = new.price * 100 / new.weight >= 75;",
     ],
 )
 def test_a_quotient_whose_lost_decimals_are_meant_or_do_not_matter_is_silent(tmp_path, text):
@@ -506,14 +508,30 @@ def test_a_quotient_whose_lost_decimals_are_meant_or_do_not_matter_is_silent(tmp
     assert read_x(tmp_path, "int32") == [1]
 
 
-def test_a_constant_that_may_be_a_stored_one_gets_both_spellings(tmp_path):
-    text = program("old.x = new.weight * (10000 + new.fee) / 10000;")
+@pytest.mark.parametrize(
+    ("text", "constant", "values"),
+    [
+        ("old.x = new.weight * (? + new.fee) / 10000;", "10000", ["2.5", "20000.5"]),
+        ("long f = ? + new.fee; old.x = new.weight * f / 10000;", "10000", ["2.5", "20000.5"]),
+        ("old.x = new.price; if (new.price * new.weight / 100 > ?) old.x = 0;", "2", ["0", "1.5", "0"]),
+        ("old.x = new.price; if (new.price / 10 > ?) old.x = 0;", "2", ["1.5", "1.5", "0"]),
+        ("old.x = new.price; if (new.price * 100 > ?) old.x = 0;", "100", ["1.5", "0", "0"]),
+        ("long c = new.fee / 100; if (c < (long) 500) c = ?; old.x = c;", "5", ["5", "500", "0.05"]),
+    ],
+)
+def test_a_constant_that_may_mean_several_numbers_gets_a_spelling_for_each(tmp_path, text, constant, values):
     with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE") as caught:
-        pbio.evolve(older(MONEY), NEW, text)
-    one, amount = re.findall("`(.*?)`", caught.value.hint)
-    for spelling, meant in ((one, "2.50"), (amount, "20000.50")):
-        write(tmp_path / "1.ffs", pbio.evolve(older(MONEY), NEW, text.replace("(10000", f"({spelling}")), ROW)
+        pbio.evolve(older(MONEY), NEW, program(text.replace("?", constant)))
+    for spelling, meant in zip(re.findall("`(.*?)`", caught.value.hint), values, strict=True):
+        write(tmp_path / "1.ffs", pbio.evolve(older(MONEY), NEW, program(text.replace("?", spelling))), ROW)
         assert read_x(tmp_path, MONEY) == [Decimal(meant)]
+
+
+@pytest.mark.parametrize("text", ["price / 10 > 20", "price * weight / 100 > 250", "price * 100 > 5000"])
+def test_an_expression_with_such_a_constant_gets_no_guess(text):
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE") as caught:
+        pbio.evolve(older("int32"), NEW, changes={"x": text})
+    assert "did you mean" not in caught.value.hint
 
 
 @pytest.mark.parametrize(("again", "is_same"), [("(long) 100", True), ("(long) 10000", False)])

@@ -37,6 +37,7 @@ from pbio_spark.channels.derive.derivatives import Derivatives
 from pbio_spark.channels.derive.deriver import Deriver, came_to_events, run_step
 from pbio_spark.channels.derive.plain import explaining_refusals
 from pbio_spark.channels.derive.step import EventSlice, NativeStep, Stage, StageStep, Statics, Tally
+from pbio_spark.channels.derive.step_doubts import stored_to_doubt
 from pbio_spark.channels.derive.timer import Period
 from pbio_spark.channels.derive.writes import FIELD, as_run, written
 from pbio_spark.channels.log.state import ChannelInfo, State
@@ -46,7 +47,7 @@ from pbio_spark.wire.encode import encode
 from pbio_spark.wire.writer import record_to_item
 
 ENQUEUE, DEQUEUE, PERIOD = "enqueue", "dequeue", "period"
-
+_DOUBT = "doubt"
 
 MOST_EMITTED = 1000
 """The most events that one run may make."""
@@ -215,8 +216,13 @@ class _Ordered:
             for producer, events in of_producers.items():
                 found, afterwards[producer] = self._of_producer(events, producer, before[producer], tally)
                 made += found
+        new_doubt = self.doubt
         for producer, held in before.items():
             after = afterwards[producer]
+            if _DOUBT in held.text:
+                self.doubt = self.doubt or Kept(self.how, held.text).doubt
+            if new_doubt is not None and after.text != held.text:
+                after = Held(Kept(self.how, after.text).spell_with(new_doubt), after.ran)
             if self.how.period is not None:
                 whole.due[self.child.id, producer] = after.ran + self.how.every
             # A period that has had nothing to do is worth no commit.
@@ -353,7 +359,8 @@ class Kept:
     """The state of a derivation's programs for one producer: the shared `state`, and their own static variables.
 
     As JSON text: `state`, and the static variables of each of `enqueue`, `dequeue` and `period`; those of `enqueue` are
-    prefixed with the name of their program, so that they survive a replacement of code.
+    prefixed with the name of their program, so that they survive a replacement of code. `doubt` has the code and the
+    reason of a doubt about a step by which events have changed the state.
     """
 
     def __init__(self, how: Derivation, text: str) -> None:
@@ -367,6 +374,15 @@ class Kept:
     def text(self) -> str:
         """All current state as text; `""` if there is none."""
         return json.dumps(self._made) if self._made else ""
+
+    @property
+    def doubt(self) -> Doubt | None:
+        """The doubt of all events that are made with this state."""
+        return stored_to_doubt(*self._made[_DOUBT]) if _DOUBT in self._made else None
+
+    def spell_with(self, doubt: Doubt) -> str:
+        """`text`, with a doubt."""
+        return json.dumps(self._made | {_DOUBT: [doubt.code, doubt.reason]})
 
     def lend(self, block: ParameterBlock) -> None:
         """Let the programs work on the values of a shared block."""

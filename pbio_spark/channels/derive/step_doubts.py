@@ -32,7 +32,7 @@ _HINT = (
 )
 _READERS_HINT = (
     "derive or subscribe with code for the events' own version, on a handle of that version, and read what that gives; "
-    "or, if the step is right, open the space with strict=False, or give a read strict=false"
+    "or, if the step is right, open the space with strict=False, give a read strict=false, or set PBIO_STRICT=false"
 )
 _KINDS = {kind.value.code: kind for kind in DoubtKind if kind.value.subject is DoubtSubject.STEPS}
 
@@ -56,7 +56,6 @@ def list_step_doubts(
     return [replace(doubt, hint=_HINT) for doubt in doubts]
 
 
-def stored_to_doubt(code: str, reason: str, channel: str) -> Doubt:
-    """Return the doubt that a commit has for the readers of a derived channel."""
-    said = f"the events of {channel!r} come from code that has got its input by a doubtful step: {reason}"
-    return Doubt(_KINDS.get(code, DoubtKind.SUSPECT_CODE), said, _READERS_HINT)
+def stored_to_doubt(code: str, reason: str) -> Doubt:
+    """Return the doubt that a commit or a state has for the readers of a derived channel."""
+    return Doubt(_KINDS.get(code, DoubtKind.SUSPECT_CODE), reason, _READERS_HINT)

@@ -295,13 +295,18 @@ class LogFollower:
         if (data := self._losses.get(version)) is not None:
             due = {channel for channel in self.ids if start.start(channel) <= Position(version)}
             self._report_losses(version, data, due)
-            self._report_doubts(data, due)
+            pieces = self._pieces.get(version, ())
+            begun = {
+                piece.group.channel for piece in pieces if piece.between(start.start(piece.group.channel)) is not None
+            }
+            self._report_doubts(data, due | begun)
         return self._pieces.get(version)
 
     def _report_doubts(self, data: Data, channels: set[int]) -> None:
         for channel, code, reason in data.doubted:
             if channel in channels:
-                doubt = stored_to_doubt(code, reason, self.infos[channel].name.partition(ANONYMOUS)[0])
+                name = self.infos[channel].name.partition(ANONYMOUS)[0]
+                doubt = stored_to_doubt(code, f"code for {name!r} has got events by a doubtful step: {reason}")
                 report_doubt(doubt, self._strict, place=self._folder.root, reported=self._reported, log=log)
 
     def _report_losses(self, version: int, data: Data, channels: set[int]) -> None:

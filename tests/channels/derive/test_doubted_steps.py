@@ -106,3 +106,26 @@ def test_a_live_source_decides_for_its_subscribers(tmp_path, strict):
                 list(subscription.events(timeout=0))
         else:
             assert [event.values for event in subscription.events(timeout=0)] == [{"till": 2}]
+
+
+def test_a_reader_that_starts_inside_the_commit_gets_the_doubt(tmp_path):
+    space = pbio.ChannelSpace.create(tmp_path, strict=False)
+    sales = space.create_channel("sales", OLD)
+    large = space.derive_channel("large", sales, **CODES["transform"])
+    sales.submit(SALES * 2, format=SHIPPED)
+    _, second = large.subscribe(start="earliest").events()
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
+        pbio.read_arrow(tmp_path, channel="large", startingOffsets=str(second.position))
+
+
+def test_state_that_such_events_have_changed_keeps_the_doubt(tmp_path):
+    space = pbio.ChannelSpace.create(tmp_path)
+    sales = space.create_channel("sales", OLD)
+    large = space.derive_channel("large", sales, **CODES["state"])
+    sales.submit(SALES, format=SHIPPED, producer="a")
+    later = large.subscribe()
+    sales.submit({"is_large": 1, "till": 3}, producer="b")
+    assert [event.values["till"] for event in later.events()] == [3]
+    sales.submit({"is_large": 0, "till": 4}, producer="a")
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
+        list(later.events())

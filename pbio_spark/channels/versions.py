@@ -58,8 +58,8 @@ def check_same_program(form: Format, version: Format, info: ChannelInfo, store: 
                 column, label = ".".join(next(iter(fields))), history.labels[step.source]
                 reason = f"{info.name!r} has {label} with another program, which gives {column!r} other values"
                 hint = (
-                    f"for a new meaning, evolve from the channel's version {info.format}; to correct the step of all "
-                    f"events of {label}, give the format to evolve_channel"
+                    f"for a new meaning, evolve from the channel's version {info.format}; to correct the step of "
+                    f"{label}, give the format to evolve_channel"
                 )
                 raise refusal("PBIO_TWO_PROGRAMS", reason, hint, column, (label,))
 

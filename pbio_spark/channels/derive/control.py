@@ -131,9 +131,9 @@ class Control:
     def check_given_code(self, modulator: Modulator, checked: Checked, parent: ChannelInfo) -> None:
         """Report what is suspect in the programs that a call gives, and in the steps by which events reach them."""
         code, seen = f"{modulator.filter or ''} {modulator.transform or ''}", channel_format(parent, self.formats)
-        for form in load_versions(parent.lineage, self.formats).formats if parent.later else ():
-            for doubt in list_step_doubts(code, seen, form, parent.lineage, self.formats):
-                report_doubt(doubt, self.strict, log=log)
+        newest = stored_format(parent.lineage[-1], self.formats)
+        for doubt in list_step_doubts(code, seen, newest, parent.lineage, self.formats):
+            report_doubt(doubt, self.strict, log=log)
         started = tuple(_list_started(as_run(checked.derivation).state.first_values, (STATE,)))
         for what, program in checked.programs.items():
             others = tuple(other for other in checked.programs.values() if other is not program)

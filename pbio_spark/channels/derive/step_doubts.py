@@ -16,6 +16,7 @@ from pbio_spark.base.doubt_kinds import DoubtKind, DoubtSubject
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.engine.reading.doubts.expressions import find_expression_doubts
 from pbio_spark.engine.reading.doubts.query import ReadQuery
+from pbio_spark.engine.reading.doubts.steps import find_rival_programs
 from pbio_spark.engine.reading.names import is_mentioned
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.request import ReadRequest
@@ -27,12 +28,15 @@ from pbio_spark.versioning.names.stability import NO_FILES
 
 _WHOLE_INPUT = re.compile(r"=\s*input\s*;")
 _HINT = (
-    "derive from a handle of the events' own version, with code for that; "
-    "or, if the step is right, open the space with strict=False"
+    "derive from a handle of the events' own version, with code for that; in Spark, give the code as filter and "
+    "transform in place of modulator, and follow the hint of that read; or, if the step is right, give a read "
+    "strict=false, or open the space with strict=False"
 )
 _READERS_HINT = (
-    "derive or subscribe with code for the events' own version, on a handle of that version, and read what that gives; "
-    "or, if the step is right, open the space with strict=False, give a read strict=false, or set PBIO_STRICT=false"
+    "for the right events, read the parent with the version that the code sees as readerFormat and the code as filter "
+    "and transform, and follow the hint of that read; later events need code for their own version, on a handle of "
+    "that version; or, if the step is right, give a read strict=false, open the space with strict=False, or set "
+    "PBIO_STRICT=false"
 )
 _KINDS = {kind.value.code: kind for kind in DoubtKind if kind.value.subject is DoubtSubject.STEPS}
 
@@ -44,7 +48,8 @@ def list_step_doubts(
     """List the doubts for events of a format, about the fields of the version `seen` that some code uses."""
     if form == seen or not (lineage or carries_transforms(form)):
         return []
-    summary = InputSummary([form], load_versions(lineage or (seen.id.hex(),), store).describe([form]), channel=seen)
+    described = load_versions(lineage or (seen.id.hex(),), store).describe([form])
+    summary = InputSummary([form], described, channel=seen)
     plan = ReadPlanner.among(ReadRequest.of_type(seen, on_reject="drop"), (), store).plan(summary)
     request = plan.selection.request
     planner = None if plan.router is None else plan.router.planner_for([form])
@@ -52,8 +57,9 @@ def list_step_doubts(
         return []
     uses_all = _WHOLE_INPUT.search(code) is not None
     used = pa.schema(column for column in plan.selection.schema if uses_all or is_mentioned(code, column.name))
-    doubts = find_expression_doubts(ReadQuery(plan, request, planner, used, [form], NO_FILES))
-    return [replace(doubt, hint=_HINT) for doubt in doubts]
+    query = ReadQuery(plan, request, planner, used, [form], NO_FILES, [known.id.hex() for known in described])
+    corrected = (Doubt(DoubtKind.SUSPECT_CODE, error.reason, "") for error in find_rival_programs(query))
+    return [replace(doubt, hint=_HINT) for doubt in (*find_expression_doubts(query), *corrected)]
 
 
 def stored_to_doubt(code: str, reason: str) -> Doubt:

@@ -6,6 +6,7 @@ from decimal import Decimal
 import pytest
 
 import pbio_spark as pbio
+from tests.evolution.test_suspect_programs import find_entries
 
 OLD = {"sale": {"is_large": "int32", "till": "int32"}}
 NEW = {"sale": {"price": {"type": "int64", "logical": "decimal(12,2)"}, "till": "int32"}}
@@ -129,3 +130,39 @@ def test_state_that_such_events_have_changed_keeps_the_doubt(tmp_path):
     sales.submit({"is_large": 0, "till": 4}, producer="a")
     with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
         list(later.events())
+
+
+def test_the_parent_has_the_right_events_as_the_hint_says(tmp_path):
+    space = pbio.ChannelSpace.create(tmp_path)
+    space.derive_channel("large", space.create_channel("sales", OLD), **CODES["filter"])
+    space.evolve_channel("sales", SHIPPED).submit([*SALES, {"price": Decimal(20_000), "till": 3}])
+    with pytest.raises(pbio.PbioError, match="read the parent"):
+        pbio.read_arrow(tmp_path, channel="large")
+    options = {"channel": "sales", "readerFormat": OLD, **CODES["filter"]}
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE") as caught:
+        pbio.read_arrow(tmp_path, **options)
+    assert pbio.read_arrow(tmp_path, transforms=find_entries(caught.value), **options)["till"].to_pylist() == [3]
+
+
+@pytest.mark.parametrize("limit", ["10000", "(long) 10000"], ids=["doubted", "only wrong"])
+def test_events_of_a_corrected_step_reach_old_readers_and_only_earlier_ones_fail(tmp_path, limit):
+    wrong, right = (
+        pbio.evolve(OLD, NEW, f"old.is_large = new.price > {text}; old.till = new.till;", strict=False)
+        for text in (limit, "(long) 1000000")
+    )
+    space = pbio.ChannelSpace.create(tmp_path)
+    old = space.create_channel("sales", OLD)
+    space.derive_channel("large", old, **CODES["transform"])
+    space.evolve_channel("sales", wrong)
+    space.evolve_channel("sales", right).submit([*SALES, {"price": Decimal(20_000), "till": 3}])
+    space.derive_channel("again", old, **CODES["transform"])
+    assert [event.values["is_large"] for event in old.subscribe(start="earliest").events()] == [0, 0, 1]
+    assert pbio.read_arrow(tmp_path, channel="sales", readerFormat=OLD)["is_large"].to_pylist() == [0, 0, 1]
+    assert read_tills(tmp_path, "large") == [3]
+
+    old.submit(SALES, format=wrong)
+    with pytest.raises(pbio.PbioError, match=r"PBIO_(DOUBTFUL_SCALE|TWO_PROGRAMS)(?s:.*)own version, sale@2"):
+        list(old.subscribe(start="earliest").events())
+    assert len(list(old.subscribe({"sale@2": None}, start="earliest").events())) == 5
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL"):
+        read_tills(tmp_path, "large")

@@ -34,6 +34,7 @@ class ReadQuery:
     Attributes:
         needed: the columns that the query selects or tests.
         formats: those whose records are read.
+        lineage: the IDs of the formats of their channel, in the order in which it has got them.
     """
 
     plan: ReadPlan
@@ -42,6 +43,7 @@ class ReadQuery:
     needed: pa.Schema
     formats: Sequence[Format]
     files: FileHistories
+    lineage: Sequence[Key] = ()
 
     def needs(self, field: Path) -> bool:
         """Whether the query, or a program of the reader, may see a field."""

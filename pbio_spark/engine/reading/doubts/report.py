@@ -54,7 +54,11 @@ def report_doubts(plan: ReadPlan, doubts: Iterable[Doubt], log: logging.Logger =
 
 
 def check_meanings(
-    plan: ReadPlan, formats: Sequence[Format], needed: pa.Schema, files: FileHistories = NO_FILES
+    plan: ReadPlan,
+    formats: Sequence[Format],
+    needed: pa.Schema,
+    files: FileHistories = NO_FILES,
+    lineage: Sequence[str] = (),
 ) -> None:
     """Check the needed columns of some formats, whose converters and router the plan has.
 
@@ -67,7 +71,7 @@ def check_meanings(
     request = plan.selection.request
     planner = None if plan.router is None else plan.router.planner_for(formats)
     if request is not None and planner is not None:
-        query = ReadQuery(plan, request, planner, needed, formats, files)
+        query = ReadQuery(plan, request, planner, needed, formats, files, lineage)
         report_doubts(plan, find_expression_doubts(query))
         for find_errors in _FINDERS:
             _raise_first(find_errors(query))

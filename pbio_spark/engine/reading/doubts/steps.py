@@ -4,7 +4,8 @@ The second program is that of another format of the same version, as after a sen
 is an entry of `transforms` without `from` and `to`, which links only types that no stored step links. Either way, an
 entry with `from` and `to` settles it, since that wins over every stored step; the hint spells it out.
 
-A difference counts only if it reaches a column that the query needs.
+A difference counts only if it reaches a column that the query needs. In a channel, the later program is a correction,
+so its records reach old readers.
 """
 
 from __future__ import annotations
@@ -36,7 +37,8 @@ def find_rival_programs(query: ReadQuery) -> Iterator[PbioError]:
         return
     chosen = find_chosen(query)
     for form in query.formats:
-        routes = history.find_routes(query.planner.binder.find_joined(form.id.hex()).key, named=chosen)
+        joined = query.planner.binder.find_joined(key := form.id.hex())
+        routes = history.find_routes(key if key in joined.keys else joined.key, named=chosen)
         for version, columns in query.list_bound(form).items():
             route = routes.get(version, ())
             with suppress(MorphError):  # a route that needs the program reports it
@@ -62,6 +64,8 @@ def _find_two_programs(
         if hop.is_own or (hop.is_derived and hop.target in chosen):
             continue
         for rival in history.find_rivals(hop):
+            if _corrects(query.lineage, hop, rival):
+                continue
             fields = find_differences(history.graph, (hop,), (rival,))
             if (column := find_reached(history.graph, fields, route[place + 1 :], columns)) is None:
                 continue
@@ -79,7 +83,19 @@ def _find_two_programs(
                 second.source,
                 _spell_step(query, second),
             )
-            yield refusal("PBIO_TWO_PROGRAMS", reason, with_other_entries(query, hint), column, labels)
+            way_on = with_other_entries(query, hint) if query.plan.wording.has_options else spell_own_version(query)
+            yield refusal("PBIO_TWO_PROGRAMS", reason, way_on, column, labels)
+
+
+def _corrects(lineage: Sequence[Key], step: Transform, rival: Transform) -> bool:
+    """Whether a step leads down from a format that a channel has got after that of its rival."""
+    return not step.is_derived and step.source in lineage and rival.source in lineage[: lineage.index(step.source)]
+
+
+def spell_own_version(query: ReadQuery) -> str:
+    """The way around a step for a subscriber or a deserialiser, which takes no entries."""
+    versions = " or ".join(dict.fromkeys(query.label(form.id.hex()) for form in query.formats))
+    return f"give the events' own version, {versions}, as the type, or give a subscriber a handler for each version"
 
 
 def _find_unused(query: ReadQuery, route: Route, columns: Sequence[Path], entry: TransformText) -> Iterator[PbioError]:

@@ -17,7 +17,7 @@ from morph.suspects.find import Suspect, check_values, check_zeros, correct_expr
 from morph.transforms import BY_NAME, Transform, TransformGraph, find_stored_program
 from morph.units import Path, overlaps
 from pbio_spark.engine.reading.doubts.query import ReadQuery
-from pbio_spark.engine.reading.doubts.steps import spell_entry, with_other_entries
+from pbio_spark.engine.reading.doubts.steps import spell_entry, spell_own_version, with_other_entries
 from pbio_spark.engine.reading.request import StepDoubt
 from pbio_spark.formats.suspects import suspects_to_doubts
 
@@ -65,11 +65,9 @@ def _undoes_cast(graph: TransformGraph, step: Transform, path: Path, doubted: se
 
 
 def _spell_hint(query: ReadQuery, step: Transform, suspect: Suspect, entry: Mapping[str, object]) -> str:
-    if not query.plan.wording.has_options:  # a subscriber or a deserialiser, which takes no entries
-        versions = dict.fromkeys(query.label(form.id.hex()) for form in query.formats)
-        own = f"give the events' own version, {' or '.join(versions)}, as the type"
-        own += ", or give a subscriber a handler for each version"
-        return f"{own}; or, if the step is right, open the space with strict=False, or set PBIO_STRICT=false"
+    if not query.plan.wording.has_options:
+        accept = "if the step is right, open the space with strict=False, or set PBIO_STRICT=false"
+        return f"{spell_own_version(query)}; or, {accept}"
     advice = suspect.hint if suspect.correction is None else suspect.correction.hint
     how = "which has that line" if suspect.correction else "with that correction"
     replacement = Remedy("to replace the step, give {transforms}={}, {}", spell_entry(query, (step,), entry), how)

@@ -16,7 +16,8 @@ class InputSummary:
 
     Attributes:
         formats: those whose records are read.
-        described: further formats that the input describes, which transforms and names may lead to.
+        described: further formats that the input describes, which transforms and names may lead to. Those of a
+            channel come in the order in which it has got them.
         size: of all records together, in bytes, against which compiling is weighed.
         units: those that the columns had before, as a stream's offset records them; by default the planner's own.
         earlier: the formats that a stream has read, as its offset records them; the first ones give columns their form.

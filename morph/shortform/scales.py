@@ -131,6 +131,12 @@ def list_divisors(node: syntax.Node) -> list[int | float]:
     return [number.value for number in divisors if isinstance(number, syntax.NumberLiteral)]
 
 
+def _list_product_divisors(node: syntax.Node) -> list[int | float]:
+    if not (isinstance(node, syntax.Binary) and node.op in ("*", "/")):
+        return []
+    return [*list_divisors(node), *_list_product_divisors(node.left), *_list_product_divisors(node.right)]
+
+
 class ScaleFollower(ABC):
     """Follows the scales through an expression, and corrects its text.
 
@@ -205,10 +211,9 @@ class ScaleFollower(ABC):
 
     def _follow_operation(self, node: syntax.Binary) -> Amount:
         around = self._divisors
-        self._divisors = (*around, *list_divisors(node))
-        left = self.follow(node.left)
+        self._divisors = (*around, *_list_product_divisors(node))
+        left, right = self.follow(node.left), self.follow(node.right)
         self._divisors = around
-        right = self.follow(node.right)
         self._result_scale, self._at = self._sums.get(node.at), node.at
         amount, self._result_scale = self._apply(node.op, left, right), None
         is_converted = node.op == "/" and 1 in list_scales(amount) - list_scales(left)
@@ -469,9 +474,8 @@ def _is_rounded(quotient: syntax.Binary) -> bool:
 
 def _compares_cut(op: str, amount: Amount, other: Amount) -> bool:
     """Whether the decimals that an amount has lost could change a comparison. They cannot in `price / 100 >= 2`."""
-    is_whole = other.scale in (None, 1) and not other.is_stated and all(one.denominator == 1 for one in other.factors)
-    is_positive = bool(other.scale or other.factors) and not other.term.text.startswith("-")
-    is_exact = op in (">=", "<") and amount.is_quotient and is_whole and is_positive
+    is_count = re.fullmatch(r"[1-9]\d*[uUlL]*", other.term.text) is not None
+    is_exact = op in (">=", "<") and amount.is_quotient and is_count
     return op in COMPARISONS and amount.is_cut and amount.is_stored and not (other.is_stored or is_exact)
 
 

@@ -129,22 +129,27 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
 
     def _note_readings(self, text: str, size: Fraction, model: Amount) -> bool:
         """Note a constant that may mean several numbers, and so gets no corrected line. Return False for any other."""
-        if hint := self._spell_readings(size, model):
+        if hint := self._spell_readings(text, size, model):
             reason = f"the constant {text} counts as a stored number"
             self._mistakes[self._at, ()] = ValueMistake(self._at, None, reason, None, hint)
         return bool(hint)
 
-    def _spell_readings(self, size: Fraction, model: Amount) -> str:
-        scale, text = model.scale or Fraction(1), f"{float(size):.15g}"
+    def _spell_readings(self, text: str, size: Fraction, model: Amount) -> str:
+        def spell(times: Fraction) -> str:
+            if _NUMBER.fullmatch(text):
+                return spell_stored(size * times * (-1 if text.startswith("-") else 1))
+            return f"(double) (({text}) * {float(times)!r})"
+
+        scale = model.scale or Fraction(1)
+        stored, amount = spell(Fraction(1)), spell(scale)
         if self._may_be_one(size, model):
-            return f"for {text}, write `{spell_stored(size)}` if it means 1, or else `{spell_stored(size * scale)}`"
+            return f"for {text}, write `{stored}` if it means 1, or else `{amount}`"
         factor = math.prod((one for one in model.factors if is_power(one, 10)), start=Fraction(1))
         if factor == 1 or self._keeps_scale(model):
             return ""
         return (
-            f"for an amount of {text}, write `{spell_stored(size * scale * factor)}` if the power of ten only "
-            f"converts the scale, or `{spell_stored(size * scale)}` if that changes the amount; "
-            f"for the stored number, write `{spell_stored(size)}`"
+            f"for an amount of {text}, write `{spell(scale * factor)}` if the power of ten only converts the scale, "
+            f"or `{amount}` if that changes the amount; for the stored number, write `{stored}`"
         )
 
     def _counts_stored(self, model: Amount) -> bool:

@@ -467,6 +467,7 @@ def test_state_that_adds_decimals_starts_at_zero_or_has_a_cast(tmp_path):
     ("condition", "meant"),
     [
         ("weight / price > 1", 1),
+        ("-price / 100 < -ok", 1),
         ("price / 100 > 1", 1),
         ("price / 100 == 1", 0),
         ("1 >= price / 100", 0),
@@ -499,7 +500,7 @@ def test_a_comparison_that_has_dropped_the_decimals_is_doubted(tmp_path, conditi
         "old.x = new.n / 100 == 0;",
         "old.x = (new.price + 50) / 100 == 2;",
         "old.x = (new.price + 99) / 100 > 1;",
-        "old.x = new.price / 100L >= new.ok;",
+        "old.x = new.price / 100L >= 1u;",
         "old.x = new.price * 100 / new.weight >= 75;",
     ],
 )
@@ -516,6 +517,9 @@ def test_a_quotient_whose_lost_decimals_are_meant_or_do_not_matter_is_silent(tmp
         ("old.x = new.price; if (new.price * new.weight / 100 > ?) old.x = 0;", "2", ["0", "1.5", "0"]),
         ("old.x = new.price; if (new.price / 10 > ?) old.x = 0;", "2", ["1.5", "1.5", "0"]),
         ("old.x = new.price; if (new.price * 100 > ?) old.x = 0;", "100", ["1.5", "0", "0"]),
+        ("old.x = new.price; if (-new.price / 10 > ?) old.x = 0;", "-2", ["0", "0", "1.5"]),
+        ("old.x = new.price; if (new.price * 10 > ?) old.x = 0;", "1 + 1", ["1.5", "0", "0"]),
+        ("old.x = new.weight / 100.0 * (? + new.price);", "100", ["5", "203"]),
         ("long c = new.fee / 100; if (c < (long) 500) c = ?; old.x = c;", "5", ["5", "500", "0.05"]),
     ],
 )

@@ -126,6 +126,7 @@ if TYPE_CHECKING:
     from pbio_spark.channels.upkeep.check import problems as problems
     from pbio_spark.channels.versions import describe_event as describe_event
     from pbio_spark.channels.versions import find_labelled as find_labelled
+    from pbio_spark.channels.versions import find_lineage as find_lineage
     from pbio_spark.channels.versions import find_redefined as find_redefined
     from pbio_spark.formats.store import stored_format as stored_format
     from pbio_spark.versioning.lineage import WHOLE as WHOLE

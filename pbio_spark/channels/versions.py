@@ -49,6 +49,26 @@ def as_read(info: ChannelInfo, version: str | None) -> ChannelInfo:
 
 def check_same_program(form: Format, version: Format, info: ChannelInfo, store: FormatStore) -> None:
     """Raise PBIO_TWO_PROGRAMS if a format would be stored as a version whose step gives other values than its own."""
+    hint = (
+        f"for a new meaning, evolve from the channel's version {info.format}; to correct the step, give the format to "
+        "evolve_channel"
+    )
+    _refuse_rival(form, version, info, store, hint)
+
+
+def check_last_program(form: Format, version: Format, info: ChannelInfo, store: FormatStore) -> None:
+    """Raise PBIO_TWO_PROGRAMS unless a format has the program that a channel has got last for one of its versions."""
+    later = (stored_format(key, store) for key in info.types[info.types.index(version.id.hex()) :])
+    *_, last = (one for one in later if one.record == version.record)
+    hint = (
+        "to publish with an earlier program, give it to create_channel with exist_ok=True; to go back to it, spell "
+        "the step otherwise, as with `+ 0`. Only the current version can be corrected here; readers correct the steps "
+        "of others with an entry of transforms"
+    )
+    _refuse_rival(form, last, info, store, hint)
+
+
+def _refuse_rival(form: Format, version: Format, info: ChannelInfo, store: FormatStore, hint: str) -> None:
     if form == version or not carries_transforms(form):
         return
     history = link_formats(append_histories((with_history(version, store.get), form)))
@@ -57,10 +77,6 @@ def check_same_program(form: Format, version: Format, info: ChannelInfo, store: 
             if fields := find_differences(history.graph, (step,), (rival,)):
                 column, label = ".".join(next(iter(fields))), history.labels[step.source]
                 reason = f"{info.name!r} has {label} with another program, which gives {column!r} other values"
-                hint = (
-                    f"for a new meaning, evolve from the channel's version {info.format}; to correct the step of "
-                    f"{label}, give the format to evolve_channel"
-                )
                 raise refusal("PBIO_TWO_PROGRAMS", reason, hint, column, (label,))
 
 
@@ -68,6 +84,12 @@ def is_successor(form: Format, info: ChannelInfo, store: FormatStore) -> bool:
     """Whether the transforms of a format lead to a channel's type."""
     own = stored_format(info.format, store)
     return any(has_type(older, own) for older in with_history(form, store.get).history)
+
+
+def find_lineage(seen: ChannelInfo, form: Format, look_up: Callable[[int], ChannelInfo | None]) -> tuple[str, ...]:
+    """The lineage for a reader that meets a format; `look_up` gives its channel, which may have evolved since."""
+    now = None if form.id.hex() in seen.lineage else look_up(seen.id)
+    return now.lineage if now is not None and seen.format in now.lineage else seen.lineage
 
 
 def describe_event(
@@ -78,10 +100,8 @@ def describe_event(
     *,
     has_steps: bool,
 ) -> tuple[Format, ...]:
-    """`ChannelVersions.describe` for a running reader; `look_up` gives its channel, which may have evolved since."""
-    now = None if form.id.hex() in seen.lineage else look_up(seen.id)
-    lineage = now.lineage if now is not None and seen.format in now.lineage else seen.lineage
-    return load_versions(lineage, store).describe([form], has_steps=has_steps)
+    """`ChannelVersions.describe` for a running reader; see `find_lineage`."""
+    return load_versions(find_lineage(seen, form, look_up), store).describe([form], has_steps=has_steps)
 
 
 def find_redefined(info: ChannelInfo, earlier: str, store: FormatStore) -> list[str]:

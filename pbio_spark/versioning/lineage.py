@@ -121,7 +121,8 @@ class ChannelVersions:
             return same_type[0]
         routes = self._find_routes(form)
         # An empty route says that the two formats are one version, such as the layouts of two machines.
-        return next((version for version in same_type if routes.get(version) == ()), None)
+        # Of a version that has been corrected, the last format counts.
+        return next((version for version in reversed(same_type) if routes.get(version) == ()), None)
 
     def find_relative(self, form: Format) -> Format | None:
         """Return the version that the fewest steps link to a format; of two such versions, the later one."""

@@ -118,6 +118,10 @@ class Derivatives:
             lost.update({below: count for below, _ in state.descendants([channel])})
         return lost
 
+    def find_doubt(self, channel: int, state: State) -> Doubt | None:
+        """The doubt of a channel, or of one that it is derived from."""
+        return self._list_doubted(state).get(channel)
+
     def _list_doubted(self, state: State) -> dict[int, Doubt]:
         """The channels below one have its doubt too."""
         inherited = {below: one for key, one in self.doubted.items() for below, _ in state.descendants([key])}

@@ -106,7 +106,12 @@ class Arrived:
 
 
 def derive_in_order(
-    deriver: Deriver, arrived: Sequence[Arrived], state: State, now: int, quiet: Collection[Period] = ()
+    deriver: Deriver,
+    arrived: Sequence[Arrived],
+    state: State,
+    now: int,
+    quiet: Collection[Period] = (),
+    doubted: Iterable[tuple[int, Doubt]] = (),
 ) -> Derivatives:
     """The events of all channels that must be derived in order from some, and of those derived from them.
 
@@ -114,8 +119,9 @@ def derive_in_order(
         arrived: all events of a commit, including those derived without order.
         now: in microseconds since 1970 UTC.
         quiet: periods that run, if they are due, although their producers have no events.
+        doubted: the channels whose events have been derived with a doubt.
     """
-    made = Derivatives()
+    made = Derivatives(doubted=dict(doubted))
     timed = (state.channels[channel].derivation for channel, _ in quiet if channel in state.channels)
     of_channels: dict[int, list[Arrived]] = {how.parent: [] for how in timed if how and how.period}
 
@@ -216,7 +222,7 @@ class _Ordered:
             for producer, events in of_producers.items():
                 found, afterwards[producer] = self._of_producer(events, producer, before[producer], tally)
                 made += found
-        new_doubt = self.doubt
+        new_doubt = self.doubt = self.doubt or whole.find_doubt(self.how.parent, self.state)
         for producer, held in before.items():
             after = afterwards[producer]
             if _DOUBT in held.text:
@@ -336,7 +342,7 @@ class _Ordered:
 
     def _check_size(self, held: Held) -> None:
         most = self.deriver.source.max_state
-        if len(held.text) > most:
+        if len(held.text) > most and len(Kept(self.how, held.text).spell_with(None)) > most:
             raise PbioError(
                 "PBIO_BAD_PROGRAM",
                 f"the state takes {len(held.text)} characters, and the source allows {most} for a producer",
@@ -359,8 +365,8 @@ class Kept:
     """The state of a derivation's programs for one producer: the shared `state`, and their own static variables.
 
     As JSON text: `state`, and the static variables of each of `enqueue`, `dequeue` and `period`; those of `enqueue` are
-    prefixed with the name of their program, so that they survive a replacement of code. `doubt` has the code and the
-    reason of a doubt about a step by which events have changed the state.
+    prefixed with the name of their program, so that they survive a replacement of code. `doubt` has the code of
+    a doubt about a step by which events have changed the state.
     """
 
     def __init__(self, how: Derivation, text: str) -> None:
@@ -378,11 +384,12 @@ class Kept:
     @property
     def doubt(self) -> Doubt | None:
         """The doubt of all events that are made with this state."""
-        return stored_to_doubt(*self._made[_DOUBT]) if _DOUBT in self._made else None
+        return stored_to_doubt(self._made[_DOUBT], "they have changed its state") if _DOUBT in self._made else None
 
-    def spell_with(self, doubt: Doubt) -> str:
-        """`text`, with a doubt."""
-        return json.dumps(self._made | {_DOUBT: [doubt.code, doubt.reason]})
+    def spell_with(self, doubt: Doubt | None) -> str:
+        """`text`, with another doubt or none."""
+        own = {key: value for key, value in self._made.items() if key != _DOUBT}
+        return json.dumps(own if doubt is None else own | {_DOUBT: doubt.code})
 
     def lend(self, block: ParameterBlock) -> None:
         """Let the programs work on the values of a shared block."""

@@ -57,7 +57,7 @@ def list_step_doubts(
         return []
     uses_all = _WHOLE_INPUT.search(code) is not None
     used = pa.schema(column for column in plan.selection.schema if uses_all or is_mentioned(code, column.name))
-    query = ReadQuery(plan, request, planner, used, [form], NO_FILES, [known.id.hex() for known in described])
+    query = ReadQuery(plan, request, planner, used, [form], NO_FILES, [lineage])
     corrected = (Doubt(DoubtKind.SUSPECT_CODE, error.reason, "") for error in find_rival_programs(query))
     return [replace(doubt, hint=_HINT) for doubt in (*find_expression_doubts(query), *corrected)]
 

@@ -20,7 +20,8 @@ from pbio_spark.wire.resync import numbered
 log = logging.getLogger("pbio_spark.channels")
 
 GONE = "they are no longer kept"
-AS_BEFORE = (
+AT_SOURCES = "code that has state or calls services runs only at the sources"
+_AS_BEFORE = (
     "to get them, subscribe as before; if the earlier code is doubted but right, open the space with strict=False"
 )
 
@@ -55,14 +56,7 @@ def _in_parent(history: CommitHistory, parent: int, subscriber: Subscriber) -> P
 
 
 def report_missed(
-    history: CommitHistory,
-    parent: ChannelInfo,
-    name: str,
-    start: Position,
-    end: int,
-    why: str,
-    policy: LossPolicy,
-    other_way: str = "",
+    history: CommitHistory, parent: ChannelInfo, name: str, start: Position, end: int, why: str, policy: LossPolicy
 ) -> None:
     """Report the events of a channel that a subscriber misses, from a position to before the commit `end`."""
     reader = Subscriber(parent.id, name, start, seen=0, expires_after=1)
@@ -75,9 +69,8 @@ def report_missed(
     else:
         return
     events = f"{missed} of {parent.name!r} from {start} on"
-    policy.report(
-        f"the subscriber {name!r} misses {events}, which came before its present code: {why}", other_way=other_way
-    )
+    reason = f"the subscriber {name!r} misses {events}, which came before its present code: {why}"
+    policy.report(reason, other_way=_AS_BEFORE if why == AT_SOURCES else "")
 
 
 def warn_of_backlog(history: CommitHistory, channel: int, name: str, position: Position) -> None:

@@ -184,5 +184,6 @@ class Draft:
             for one in (self._packed if parents else ())
             for events in one.events_of(parents, self._folder, self._formats)
         ]
+        doubted = [pair for one in self._packed for pair in one.reports.doubted.items()]
         with self._calls.attempt():
-            return derive_in_order(self._deriver, arrived, state, times.now(), self._quiet)
+            return derive_in_order(self._deriver, arrived, state, times.now(), self._quiet, doubted)

@@ -26,7 +26,7 @@ from pbio_spark.channels.derive.step import EventSlice, Tally
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
-from pbio_spark.channels.presence.returning import AS_BEFORE, GONE, report_missed
+from pbio_spark.channels.presence.returning import AT_SOURCES, GONE, report_missed
 from pbio_spark.channels.subscribe.consumer import Consumer
 from pbio_spark.channels.subscribe.data_files import DataFiles
 from pbio_spark.channels.subscribe.reading import EventRange, Extent, FileRange, read_stretch
@@ -55,8 +55,7 @@ def plan_catch_up(consumer: Consumer, name: str, deriver: Deriver) -> CatchUp | 
         )
         return None
     if code.is_ordered or code.writes or code.services:
-        why = "code that has state or calls services runs only at the sources"
-        report_missed(history, parent, name, stored.position, child.id, why, policy, AS_BEFORE)
+        report_missed(history, parent, name, stored.position, child.id, AT_SOURCES, policy)
         return None
     if stored.position < parent.gone:
         report_missed(history, parent, name, stored.position, min(parent.first, child.id), GONE, policy)

@@ -22,7 +22,7 @@ from pbio_spark.channels.rejections import reject_events
 from pbio_spark.channels.subscribe.options import SubscriptionOptions
 from pbio_spark.channels.subscribe.unfilled import refuse_unfilled
 from pbio_spark.channels.types import AnyType, channel_format, event_format
-from pbio_spark.channels.versions import describe_event
+from pbio_spark.channels.versions import describe_event, find_lineage
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.planning.reader_programs import check_filter
@@ -170,8 +170,9 @@ class SubscriberPlanner:
         )
         if (type_, record) not in self._planners:
             self._planners[type_, record] = self._new_planner(record, self._reader_type(type_))
-        plan = self._planners[type_, record].plan(InputSummary([form], described, channel=own))
-        return plan, type_
+        lineage = find_lineage(self.channel, form, self._look_up)
+        summary = InputSummary([form], described, channel=own, lineages=[lineage])
+        return self._planners[type_, record].plan(summary), type_
 
     def _allow_nulls(self, record: Record, sent: Sequence[Format]) -> Record:
         """Give a type the nulls that the channel's versions bring, and those by which a later sender's steps pad."""

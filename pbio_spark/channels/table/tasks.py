@@ -19,7 +19,7 @@ from pbio_spark.channels import (
     EventRange,
     FileRange,
     Footers,
-    describe_event,
+    find_lineage,
     neighbours,
     stored_format,
 )
@@ -39,6 +39,7 @@ from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.request import options_to_stream_pushdown
 from pbio_spark.tables.query.schema import announce, new_format
 from pbio_spark.tables.task_sizes import count_tasks, distribute
+from pbio_spark.versioning.lineage import load_versions
 
 _log = logging.getLogger("pbio_spark.source")
 
@@ -93,6 +94,8 @@ class ChannelTasks:
         self._planner = ReadPlanner(request, space_to_catalogue(log.space, options))
         self._footers = Footers(log.space.folder, logging.INFO)
         self._described: set[tuple[int, str]] = set()
+        self._lineages: dict[int, tuple[str, ...]] = {}
+        """By channel, as far as its events have needed it."""
         self._announced: set[str] = set()
         self.plans: dict[str, ReadPlan] = {}
         if request.is_stream:  # report before the first event what the channels' types leave null
@@ -166,6 +169,7 @@ class ChannelTasks:
                 size=by_format.total(),
                 channel=stored_format(type_id, store),
                 awaits_events=type_id in awaited,
+                lineages=list(self._lineages.values()),
             )
             for type_id, by_format in sizes.items()
         ]
@@ -210,9 +214,9 @@ class ChannelTasks:
         described: dict[str, list[Format]] = {}
         for channel, format_id in sorted(new):
             info, form = self._log.infos[channel], stored_format(format_id, space.formats)
-            history = describe_event(
-                info, form, space.formats, lambda id_: now().channels.get(id_), has_steps=has_steps
-            )
+            lineage = find_lineage(info, form, lambda id_: now().channels.get(id_))
+            self._lineages[channel] = max(lineage, self._lineages.get(channel, ()), key=len)
+            history = load_versions(lineage, space.formats).describe([form], has_steps=has_steps)
             described.setdefault(info.format, []).extend(history)
         return described
 

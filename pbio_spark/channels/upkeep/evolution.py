@@ -29,7 +29,7 @@ from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.reading import EventRange, FileRange
 from pbio_spark.channels.types import AnyType, channel_format, successor_format
 from pbio_spark.channels.upkeep.value_checks import may_refuse_values
-from pbio_spark.channels.versions import find_version
+from pbio_spark.channels.versions import check_last_program, find_version
 from pbio_spark.engine.columns import RecordRoute
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planner import ReadPlanner
@@ -106,6 +106,7 @@ class Evolution:
         known = _find_known(self._type, self._form, info, self._formats)
         self.version = (known or self._form).id.hex()
         if self.version in info.types:
+            check_last_program(self._form, known or self._form, info, self._formats)
             return info.types
         if info.derivation is not None:
             hint = "evolve the channel that it is derived from; replace_channel gives it other code and another type"

@@ -166,3 +166,66 @@ def test_events_of_a_corrected_step_reach_old_readers_and_only_earlier_ones_fail
     assert len(list(old.subscribe({"sale@2": None}, start="earliest").events())) == 5
     with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL"):
         read_tills(tmp_path, "large")
+
+
+WAY, METRES = {"way": {"km": "float64"}}, {"way": {"m": "float64"}}
+WRONG, RIGHT = (pbio.evolve(WAY, METRES, changes={"km": f"m / {factor}"}) for factor in (100, 1000))
+
+
+def evolve_way(root, name, *versions):
+    space = pbio.ChannelSpace.create(root, exist_ok=True)
+    space.create_channel(name, WAY)
+    return [space.evolve_channel(name, version) for version in versions][-1]
+
+
+def read_km(root, **options):
+    return pbio.read_arrow(root, readerFormat=WAY, **options)["km"].to_pylist()
+
+
+@pytest.mark.parametrize("before", [[RIGHT], [WRONG, RIGHT]])
+def test_a_later_version_of_the_uncorrected_step_is_no_correction(tmp_path, before):
+    later = pbio.evolve(WRONG, {"way": {"m": "float64", "n": "int32"}}, changes={})
+    evolve_way(tmp_path, "a", *before, later).submit({"m": 2000.0, "n": 1})
+    with pytest.raises(pbio.PbioError, match="PBIO_TWO_PROGRAMS"):
+        read_km(tmp_path, channel="a")
+
+
+def test_a_correction_holds_for_other_machines_and_for_channels_that_agree(tmp_path):
+    sparc = pbio.evolve(WAY, pbio.Format.of(METRES, "sparc"), changes={"km": "m / 1000"})
+    evolve_way(tmp_path, "a", RIGHT).submit({"m": 1000.0})
+    evolve_way(tmp_path, "b", WRONG, RIGHT).submit({"m": 2000.0}, format=sparc)
+    evolve_way(tmp_path, "c", RIGHT, WRONG).submit({"m": 3000.0})
+    assert read_km(tmp_path, channels="a,b") == [1, 2]
+    with pytest.raises(pbio.PbioError, match="PBIO_TWO_PROGRAMS"):
+        read_km(tmp_path, channels="b,c")
+
+
+def test_a_correction_is_taken_back_as_the_hint_says(tmp_path):
+    evolve_way(tmp_path, "a", RIGHT, WRONG, WRONG)
+    space = pbio.ChannelSpace.open(tmp_path)
+    with pytest.raises(pbio.PbioError, match=r"PBIO_TWO_PROGRAMS(?s:.*)exist_ok=True.*\+ 0"):
+        space.evolve_channel("a", RIGHT)
+    space.create_channel("a", RIGHT, exist_ok=True).submit({"m": 1000.0})
+    space.evolve_channel("a", pbio.evolve(WAY, METRES, changes={"km": "m / 1000 + 0"})).submit({"m": 2000.0})
+    assert read_km(tmp_path, channel="a") == [1, 2]
+
+
+def test_state_below_a_doubted_channel_keeps_the_doubt_and_needs_no_room_for_it(tmp_path):
+    space = pbio.ChannelSpace.create(tmp_path, source=pbio.Source(max_state=25))
+    sales = space.create_channel("sales", OLD)
+    large = space.derive_channel("large", sales, **CODES["transform"])
+    count = "{ state.n++; output.till = state.n; return 1; }"
+    counts = space.derive_channel("counts", large, transform=count, type=TILL, state={"n": 0})
+    sales.submit(SALES, format=SHIPPED)
+    later = counts.subscribe()
+    sales.submit({"is_large": 1, "till": 3})
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
+        list(later.events())
+    assert read_tills(tmp_path, "counts", strict=False) == [1, 2]
+
+
+def test_the_correction_of_an_earlier_version_is_refused_and_not_ignored(tmp_path):
+    later = pbio.evolve(WRONG, {"way": {"m": "float64", "n": "int32"}}, changes={})
+    evolve_way(tmp_path, "a", WRONG, later, WRONG)
+    with pytest.raises(pbio.PbioError, match="PBIO_TWO_PROGRAMS"):
+        pbio.ChannelSpace.open(tmp_path).evolve_channel("a", RIGHT)

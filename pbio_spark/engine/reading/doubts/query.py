@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
@@ -34,7 +34,7 @@ class ReadQuery:
     Attributes:
         needed: the columns that the query selects or tests.
         formats: those whose records are read.
-        lineage: the IDs of the formats of their channel, in the order in which it has got them.
+        lineages: as in `InputSummary`.
     """
 
     plan: ReadPlan
@@ -43,7 +43,7 @@ class ReadQuery:
     needed: pa.Schema
     formats: Sequence[Format]
     files: FileHistories
-    lineage: Sequence[Key] = ()
+    lineages: Collection[Sequence[Key]] = ()
 
     def needs(self, field: Path) -> bool:
         """Whether the query, or a program of the reader, may see a field."""

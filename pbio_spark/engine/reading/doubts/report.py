@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import logging
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 
 import pyarrow as pa
@@ -58,7 +58,7 @@ def check_meanings(
     formats: Sequence[Format],
     needed: pa.Schema,
     files: FileHistories = NO_FILES,
-    lineage: Sequence[str] = (),
+    lineages: Collection[Sequence[str]] = (),
 ) -> None:
     """Check the needed columns of some formats, whose converters and router the plan has.
 
@@ -71,7 +71,7 @@ def check_meanings(
     request = plan.selection.request
     planner = None if plan.router is None else plan.router.planner_for(formats)
     if request is not None and planner is not None:
-        query = ReadQuery(plan, request, planner, needed, formats, files, lineage)
+        query = ReadQuery(plan, request, planner, needed, formats, files, lineages)
         report_doubts(plan, find_expression_doubts(query))
         for find_errors in _FINDERS:
             _raise_first(find_errors(query))

@@ -64,7 +64,7 @@ def _find_two_programs(
         if hop.is_own or (hop.is_derived and hop.target in chosen):
             continue
         for rival in history.find_rivals(hop):
-            if _corrects(query.lineage, hop, rival):
+            if _corrects(query, hop, rival):
                 continue
             fields = find_differences(history.graph, (hop,), (rival,))
             if (column := find_reached(history.graph, fields, route[place + 1 :], columns)) is None:
@@ -87,9 +87,17 @@ def _find_two_programs(
             yield refusal("PBIO_TWO_PROGRAMS", reason, way_on, column, labels)
 
 
-def _corrects(lineage: Sequence[Key], step: Transform, rival: Transform) -> bool:
-    """Whether a step leads down from a format that a channel has got after that of its rival."""
-    return not step.is_derived and step.source in lineage and rival.source in lineage[: lineage.index(step.source)]
+def _corrects(query: ReadQuery, step: Transform, rival: Transform) -> bool:
+    """Whether a channel has evolved from the program of a rival to that of a step down, and none has another now."""
+    history = query.planner.history
+
+    def is_same(first: Transform, second: Transform) -> bool:
+        return not find_differences(history.graph, (first,), (second,))
+
+    programs = {one.source: one for one in (step, *history.find_rivals(step))}
+    had = [own for lineage in query.lineages if (own := [programs[key] for key in lineage if key in programs])]
+    is_current = not step.is_derived and all(is_same(own[-1], step) for own in had)
+    return is_current and any(is_same(earlier, rival) for own in had for earlier in own[:-1])
 
 
 def spell_own_version(query: ReadQuery) -> str:

@@ -55,15 +55,10 @@ class PlanChecker:
         self._reported_misfits: set[str] = set()
         self._last_searched: dict[Format | None, tuple[ReadPlan, object]] = {}
         """By the type of a channel: the plan that was last searched for doubts, with its formats and its pushdown."""
-        self._lineages: dict[Format, list[str]] = {}
-        """By the type of a channel, as in `ReadQuery`. Later batches describe nothing unless a format is new."""
 
     def check(self, reads: Sequence[CompiledRead], pushdown: Pushdown | None) -> None:
         """Check the inputs of one table. Raises PBIO_UNFILLED, PBIO_REJECTED, the error of a misfit, or a doubt."""
         self._report_misfits(reads)
-        for summary, _, _ in reads:
-            if summary.channel is not None and summary.described:
-                self._lineages[summary.channel] = [form.id.hex() for form in summary.described]
         unsearched = [read for read in reads if self._needs_search(read, pushdown)]
         for summary, plan, _ in unsearched:  # A split explains an unfilled column, and its hint mends that.
             check_splits(plan, summary.formats, _find_needed(plan, pushdown))
@@ -124,8 +119,7 @@ class PlanChecker:
             for name in (*request.type_names, *ends):
                 if error := find_name_error(name, catalogue, summary.formats, summary.files, summary.channel):
                     raise error
-        lineage = self._lineages.get(summary.channel, ()) if summary.channel else ()
-        check_meanings(plan, summary.formats, _find_needed(plan, pushdown), summary.files, lineage)
+        check_meanings(plan, summary.formats, _find_needed(plan, pushdown), summary.files, summary.lineages)
         report_doubts(plan, find_program_doubts(plan, summary.formats))
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 
 from morph.units import Path, Units
@@ -16,8 +16,7 @@ class InputSummary:
 
     Attributes:
         formats: those whose records are read.
-        described: further formats that the input describes, which transforms and names may lead to. Those of a
-            channel come in the order in which it has got them.
+        described: further formats that the input describes, which transforms and names may lead to.
         size: of all records together, in bytes, against which compiling is weighed.
         units: those that the columns had before, as a stream's offset records them; by default the planner's own.
         earlier: the formats that a stream has read, as its offset records them; the first ones give columns their form.
@@ -26,6 +25,7 @@ class InputSummary:
         awaits_events: whether events of the channel's type are still to come, so that its fields count as filled.
         files: the histories of the single files, if the records are those of a batch of files.
         may_sweep: False if no record can be swept, so that the sweep's loop need not be compiled.
+        lineages: for each channel that the records come from, the IDs of the types that it has had, the oldest first.
     """
 
     formats: Sequence[Format] = ()
@@ -38,3 +38,4 @@ class InputSummary:
     kept: tuple[tuple[Path, str], ...] = ()
     files: FileHistories = NO_FILES
     may_sweep: bool = True
+    lineages: Collection[Sequence[str]] = ()

@@ -6,6 +6,7 @@ import json
 import logging
 import os
 import signal
+import sys
 import time
 from collections import defaultdict
 from contextlib import suppress
@@ -43,9 +44,13 @@ def source(root, table, place, size):
     (live, forks), rows = _begin(root, signal.SIGUSR1), open_table(table)
     signal.signal(signal.SIGINT, signal.default_int_handler)
     rows[place, PROCESS], has_forked = os.getpid(), False
+    dropped = []  # Python drops a Ctrl-C that comes in the callback of a weak reference, as at the end of an import
+    sys.unraisablehook = lambda error: dropped.append(error.exc_type) or sys.__unraisablehook__(error)
     with suppress(KeyboardInterrupt):
         print("ready", flush=True)
         for n in count():
+            if KeyboardInterrupt in dropped:
+                break
             _submit(live, rows[place], size)
             if n % (500 if size == 1 else 20) == 0:  # small events come in bursts, which subscribers join
                 time.sleep(0.02)

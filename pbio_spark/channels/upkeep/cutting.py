@@ -85,7 +85,7 @@ def _find_needed(history: CommitHistory, state: State, subscribed: Container[int
                 rows = history.all_groups(data).rows
                 channels = wanted.intersection(rows["channel"].tolist())
                 lasts |= dict.fromkeys(channels, version)
-                if is_alive(channels.union(channel for channel, *_ in (*data.lost, *data.doubted)), version, state):
+                if is_alive(channels.union(one[0] for one in (*data.lost, *data.doubted)), version, state):
                     needed |= {version, *rows["derivation"].tolist()}
     return sorted(needed.union(wanted, lasts.values()).intersection(versions))
 

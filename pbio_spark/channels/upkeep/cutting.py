@@ -85,7 +85,8 @@ def _find_needed(history: CommitHistory, state: State, subscribed: Container[int
                 rows = history.all_groups(data).rows
                 channels = wanted.intersection(rows["channel"].tolist())
                 lasts |= dict.fromkeys(channels, version)
-                if is_alive(channels.union(one[0] for one in (*data.lost, *data.doubted)), version, state):
+                marked = {channel for channel, _ in data.lost} | {channel for channel, _, _ in data.doubted}
+                if is_alive(channels | marked, version, state):
                     needed |= {version, *rows["derivation"].tolist()}
     return sorted(needed.union(wanted, lasts.values()).intersection(versions))
 

@@ -127,7 +127,7 @@ def test_a_writer_that_cannot_derive_says_so_and_publishes_what_it_can(
         raise PbioError("PBIO_BAD_PROGRAM", "not here")
 
     with monkeypatch.context() as patch:
-        patch.setattr(Deriver, "step", refuse)
+        patch.setattr(Deriver, "step_of", refuse)
         other.channel("stocks").submit([stock("a", 1)])
     assert names(stocks) == ["a"]
     assert surviving(some, "name") == []

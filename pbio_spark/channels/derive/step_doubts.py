@@ -33,7 +33,7 @@ _HINT = (
     "strict=false, or open the space with strict=False"
 )
 _READERS_HINT = (
-    "for the right events, read the parent with the version that the code sees as readerFormat and the code as filter "
+    "for the right events, read the parent in the version that the code sees, with the code as filter "
     "and transform, and follow the hint of that read; later events need code for their own version, on a handle of "
     "that version; or, if the step is right, give a read strict=false, open the space with strict=False, or set "
     "PBIO_STRICT=false"

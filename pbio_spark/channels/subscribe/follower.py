@@ -91,7 +91,6 @@ class LogFollower:
         self.dropped: tuple[ChannelInfo, int] | None = None
         self._pattern = None if pattern is None else re.compile(pattern)
         self._fail_on_loss = fail_on_loss
-        self._strict = strict
         self._reported: set[Doubt] = set()
         self._policy = LossPolicy(strict, fail_on_loss)
         self._followed = self._version if known is None else known
@@ -307,7 +306,7 @@ class LogFollower:
             if channel in channels:
                 name = self.infos[channel].name.partition(ANONYMOUS)[0]
                 doubt = stored_to_doubt(code, f"code for {name!r} has got events by a doubtful step: {reason}")
-                report_doubt(doubt, self._strict, place=self._folder.root, reported=self._reported, log=log)
+                report_doubt(doubt, self._policy.strict, place=self._folder.root, reported=self._reported, log=log)
 
     def _report_losses(self, version: int, data: Data, channels: set[int]) -> None:
         """Report the events of a commit from which its source has derived nothing for some channels."""

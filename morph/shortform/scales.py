@@ -21,6 +21,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import reduce
+from itertools import pairwise
 from typing import override
 
 from ecode.syntax import tree as syntax
@@ -307,6 +308,8 @@ class ScaleFollower(ABC):
 
     def _is_converted(self, model: Amount) -> bool:
         """Whether its factors may have brought a decimal to another scale: to none, or to that of the field to fill."""
+        if self._result_scale is None and _may_be_percentage(model):
+            return False
         return not {_ONE, self._result_scale}.isdisjoint(list_scales(model) - {model.scale})
 
     def _keeps_scale(self, model: Amount) -> bool:
@@ -457,6 +460,12 @@ class _ExpressionFollower(ScaleFollower):
         return self.measure(term)
 
 
+def _may_be_percentage(amount: Amount) -> bool:
+    """Whether the divisor that undoes a scale may belong to the factor before it, as in `price * 15 / 100`."""
+    pairs = pairwise(amount.factors)
+    return amount.converted == 1 and any(rate > 1 and share * (amount.scale or _ONE) == 1 for rate, share in pairs)
+
+
 def _is_rounded(quotient: syntax.Binary) -> bool:
     """Whether the dividend has a constant that rounds the quotient, as in `(price + 50) / 100`."""
     waiting: list[syntax.Node] = [quotient.left]
@@ -476,7 +485,8 @@ def _compares_cut(op: str, amount: Amount, other: Amount) -> bool:
     """Whether the decimals that an amount has lost could change a comparison. They cannot in `price / 100 >= 2`."""
     is_count = re.fullmatch(r"[1-9]\d*[uUlL]*", other.term.text) is not None
     is_exact = op in (">=", "<") and amount.is_quotient and is_count
-    return op in COMPARISONS and amount.is_cut and amount.is_stored and not (other.is_stored or is_exact)
+    is_in_cents = other.is_stored or (other.scale is None and _may_be_percentage(amount))
+    return op in COMPARISONS and amount.is_cut and amount.is_stored and not (is_in_cents or is_exact)
 
 
 def list_scales(amount: Amount) -> set[Fraction]:

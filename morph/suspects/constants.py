@@ -35,8 +35,10 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
         ScaleFollower.__init__(self, has_times=has_times)
         ProgramFlow.__init__(self, text)
         self._mistakes: dict[tuple[int, Path], ValueMistake] = {}
-        self._stored_numbers = _list_roundings(text.body)
-        """The whole constants that round a quotient, or that the cast of a decimal has been compared with."""
+        self._roundings = _list_roundings(text.body)
+        self._cast_limits = set[Fraction]()
+        """The constants that the cast of a decimal has been compared with."""
+        self._tests_sign = any(map(_is_sign_test, walk_syntax(text.body)))
         self._comparisons: dict[int, Correction] = {}
         """The corrections of comparisons, by their offsets."""
         self._origins: dict[str, Sequence[Assignment] | syntax.Expression] = {}
@@ -147,6 +149,11 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
         factor = math.prod((one for one in model.factors if is_power(one, 10)), start=Fraction(1))
         if factor == 1 or self._keeps_scale(model):
             return ""
+        if scale * factor == 1:
+            return (
+                f"if the division makes a percentage, write `{amount}` for an amount of {text}, or `{stored}` for the "
+                f"stored number; if it only converts the scale, divide by {float(scale)} before you multiply"
+            )
         return (
             f"for an amount of {text}, write `{spell(scale * factor)}` if the power of ten only converts the scale, "
             f"or `{amount}` if that changes the amount; for the stored number, write `{stored}`"
@@ -170,7 +177,9 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
         if self._operator != "=" and (rounds or any(map(is_temperature, model.units))):
             return True
         is_behind_division = 1 / (2 * size) in model.factors  # as the 1 of `price / 2 + 1`, which rounds nothing
-        return size.denominator == 1 and size in self._stored_numbers and not is_behind_division
+        is_discount = self._operator == "-" and not self._tests_sign  # to subtract rounds only negative numbers
+        is_stored = size in self._cast_limits or (size in self._roundings and not is_discount)
+        return size.denominator == 1 and is_stored and not is_behind_division
 
     def _is_sum_of_inputs(self, term: Term) -> bool:
         """Whether a term only adds fields, and so has no fraction of a stored number."""
@@ -198,6 +207,12 @@ def _list_computing(body: syntax.Node) -> set[Path]:
 
 def _computes(value: syntax.Node) -> bool:
     return isinstance(value, syntax.Binary) or any(map(node_to_place, list_results(value)))
+
+
+def _is_sign_test(node: syntax.Node) -> bool:
+    if not (isinstance(node, syntax.Binary) and node.op in ("<", "<=", ">", ">=")):
+        return False
+    return any(isinstance(side, syntax.NumberLiteral) and side.value == 0 for side in (node.left, node.right))
 
 
 def _list_roundings(body: syntax.Node) -> set[Fraction]:

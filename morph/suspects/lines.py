@@ -25,6 +25,7 @@ from ecode.syntax.lexer import Lexer
 from ecode.syntax.text_to_syntax import text_to_syntax
 from ecode.typed import Arithmetic, Assign, CompoundAssign, Convert, Declare, Typed, children, walk
 from ecode.types import Basic
+from morph.shortform.scales import list_divisors
 from morph.shortform.terms import RANKS, Term
 from morph.units import Path
 
@@ -94,6 +95,11 @@ class ProgramText:
         tree = text_to_syntax(program.source, program.type_names, program.limits)
         self.body, self._has_round = tree.body, "math.h" in tree.includes
         self._tokens = list(Lexer(program.source, program.type_names, program.limits.nesting))
+
+    @cached_property
+    def divisors(self) -> tuple[int | float, ...]:
+        """The constants by which the program divides."""
+        return tuple(one for node in walk_syntax(self.body) for one in list_divisors(node))
 
     def locate(self, node: syntax.Node) -> tuple[int, int]:
         """Return the offsets at which an expression begins and ends, without any brackets around it."""

@@ -32,7 +32,7 @@ from morph.shortform.exact import COMPARISONS
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.factors import units_to_scale
 from morph.shortform.numbers import count_decimals
-from morph.shortform.scales import KEEPING, PER_SECOND, Amount, is_scaled, list_divisors, list_scales
+from morph.shortform.scales import KEEPING, PER_SECOND, Amount, is_scaled, list_scales
 from morph.shortform.terms import RANKS, Term, join
 from morph.suspects.constants import CAST, ConstantFlow, list_results
 from morph.suspects.lines import Assignment, ProgramText, ValueMistake, walk_syntax
@@ -90,7 +90,6 @@ class _ScaleFlow(ConstantFlow):
         self._kept = kept
         fixed = {place: field for place, field in self.list_fields(Mode.STATE).items() if place in plain}
         self._parameters = {} if has_times else self.list_fields(Mode.PARAM) | fixed
-        self._all_divisors = tuple(one for node in walk_syntax(text.body) for one in list_divisors(node))
         self._has_cast = False
         """Whether the current value has cast a stored number. A plain number that is added to it is then one too."""
         self._unrounded: dict[HeldValue[Amount], HeldValue[Amount]] = {}
@@ -214,7 +213,7 @@ class _ScaleFlow(ConstantFlow):
         if place in self.outputs:
             self.note_sums(value, self._measure_field(self.outputs[place], ""))
         else:
-            self._divisors = self._all_divisors  # any of which may divide the variable
+            self._divisors = self.text.divisors  # any of which may divide the variable
         amount = self.follow(value)
         self._divisors = around
         is_product = isinstance(value, syntax.Binary) and value.op in ("*", "/")
@@ -372,7 +371,7 @@ class _ScaleFlow(ConstantFlow):
         if op in ("+", "-") and is_beside_cast:
             return Amount(join(op, left.term, right.term, None), is_open=True)
         if op in COMPARISONS and is_beside_cast:
-            self._stored_numbers.update(factor for one in (left, right) if one.constant for factor in one.factors)
+            self._cast_limits.update(factor for one in (left, right) if one.constant for factor in one.factors)
         return super()._apply(op, left, right)
 
     @override

@@ -68,6 +68,7 @@ WRONG = [
     (of_unit("degF"), "old.x = (new.low + new.high) / 2;", 212),
 ]
 MORE_WRONG = [
+    ("int32", "old.x = (new.weight * 40 - 50) / 100;", 30),
     (MONEY, "old.x = new.price + 1;", Decimal("2.5")),
     (MONEY, "old.x = new.price; if (old.x > 100) old.x = 0;", Decimal("1.5")),
     (MONEY, "old.x = new.price * 1.25 > 100 ? 0 : new.price;", Decimal("1.5")),
@@ -501,6 +502,9 @@ def test_a_comparison_that_has_dropped_the_decimals_is_doubted(tmp_path, conditi
         "old.x = (new.price + 50) / 100 == 2;",
         "old.x = (new.price + 99) / 100 > 1;",
         "old.x = new.price / 100L >= 1u;",
+        "old.x = new.price / 100.0 * 15 > 22;",
+        "old.x = (new.price + new.weight) / 100.0 * 15 > 52;",
+        "old.x = (new.price < 0 ? (new.price - 50) / 100 : (new.price + 50) / 100) == 2;",
         "old.x = new.price * 100 / new.weight >= 75;",
     ],
 )
@@ -519,6 +523,8 @@ def test_a_quotient_whose_lost_decimals_are_meant_or_do_not_matter_is_silent(tmp
         ("old.x = new.price; if (new.price * 100 > ?) old.x = 0;", "100", ["1.5", "0", "0"]),
         ("old.x = new.price; if (-new.price / 10 > ?) old.x = 0;", "-2", ["0", "0", "1.5"]),
         ("old.x = new.price; if (new.price * 10 > ?) old.x = 0;", "1 + 1", ["1.5", "0", "0"]),
+        ("old.x = new.price; if (new.price * 15 / 100 > ?) old.x = 0;", "5", ["1.5", "0"]),
+        ("old.x = new.price; if (7.5 * new.price / 100.0 >= ?) old.x = 0;", "5", ["1.5", "0"]),
         ("old.x = new.weight / 100.0 * (? + new.price);", "100", ["5", "203"]),
         ("long c = new.fee / 100; if (c < (long) 500) c = ?; old.x = c;", "5", ["5", "500", "0.05"]),
     ],
@@ -531,7 +537,9 @@ def test_a_constant_that_may_mean_several_numbers_gets_a_spelling_for_each(tmp_p
         assert read_x(tmp_path, MONEY) == [Decimal(meant)]
 
 
-@pytest.mark.parametrize("text", ["price / 10 > 20", "price * weight / 100 > 250", "price * 100 > 5000"])
+@pytest.mark.parametrize(
+    "text", ["price / 10 > 20", "price * 15 / 100.0 > 5", "price * weight / 100 > 250", "price * 100 > 5000"]
+)
 def test_an_expression_with_such_a_constant_gets_no_guess(text):
     with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE") as caught:
         pbio.evolve(older("int32"), NEW, changes={"x": text})

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import Any, Literal, NoReturn, TypeAlias
 
@@ -35,6 +35,7 @@ class ParameterBlock:
     Attributes:
         text: a JSON object of numbers, strings, lists of similar values, and objects.
         shape: the JSON of the first values that the block had, which define the types.
+        doubt: the code of a doubt about a step by which events have reached code that assigns to the block.
 
     >>> block = ParameterBlock.of({"least": 70.0, "names": ["a"]})
     >>> block.values["least"], block["names"], list(block)
@@ -43,6 +44,7 @@ class ParameterBlock:
 
     text: str = "{}"
     shape: str = "{}"
+    doubt: str = field(default="", compare=False)
 
     @classmethod
     def of(cls, values: Mapping[str, Any]) -> ParameterBlock:
@@ -78,7 +80,7 @@ class ParameterBlock:
         return bool(_kind(self.first_values) == _kind(other.first_values))
 
     def changed(self, values: Mapping[str, Any]) -> ParameterBlock:
-        """The block with new values of the same types for some names.
+        """The block with new values of the same types for some names. New values for all of them end its doubt.
 
         Raises KeyError for an unknown name, and ValueError, with the reason, for a value that does not fit.
         """
@@ -88,7 +90,7 @@ class ParameterBlock:
                 raise KeyError(name)
             made[name] = _fitted(_plain(value), first[name], name)
         _check(made, "", may_be_empty=True)
-        return ParameterBlock(json.dumps(made), self.shape)
+        return ParameterBlock(json.dumps(made), self.shape, self.doubt if len(values) < len(first) else "")
 
 
 NO_BLOCK = ParameterBlock()
@@ -163,17 +165,18 @@ def json_to_derivation(said: Any) -> Derivation:
 
 def block_to_json(name: str, block: ParameterBlock) -> Object:
     """A block as JSON values: its values under a name, and its first values, which define the types."""
-    made: Object = {name: block.values}
+    made: Object = {name: block.values} | ({f"{name}_doubt": block.doubt} if block.doubt else {})
     return made if block.shape == block.text else made | {f"{name}_shape": block.first_values}
 
 
 def json_to_block(name: str, said: Object) -> ParameterBlock:
     """The block under a name. Raises PBIO_BAD_LOG."""
-    values = typed(said.get(name), Object, name)
+    values, doubt = typed(said.get(name), Object, name), typed(said.get(f"{name}_doubt", ""), str, name)
     try:
-        return ParameterBlock.of(typed(said.get(f"{name}_shape", values), Object, name)).changed(values)
+        block = ParameterBlock.of(typed(said.get(f"{name}_shape", values), Object, name)).changed(values)
     except (KeyError, ValueError, RecursionError, OverflowError) as error:
         bad(f"the {name} of a derivation are invalid: {error}")
+    return replace(block, doubt=doubt)
 
 
 @lru_cache(maxsize=256)

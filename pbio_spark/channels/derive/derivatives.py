@@ -120,7 +120,9 @@ class Derivatives:
 
     def find_doubt(self, channel: int, state: State) -> Doubt | None:
         """The doubt of a channel, or of one that it is derived from."""
-        return self._list_doubted(state).get(channel)
+        while channel not in self.doubted and (how := state.channels[channel].derivation):
+            channel = how.parent
+        return self.doubted.get(channel)
 
     def _list_doubted(self, state: State) -> dict[int, Doubt]:
         """The channels below one have its doubt too."""

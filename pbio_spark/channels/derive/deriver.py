@@ -40,7 +40,7 @@ from pbio_spark.channels.derive.step import (
     compiled,
     select,
 )
-from pbio_spark.channels.derive.step_doubts import list_step_doubts
+from pbio_spark.channels.derive.step_doubts import find_block_doubt, list_step_doubts
 from pbio_spark.channels.derive.writes import as_run
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.types import channel_format
@@ -215,16 +215,24 @@ class Deriver:
     def step_of(self, child: ChannelInfo, stage: Stage, form: Format) -> tuple[StageStep, Doubt | None]:
         """A stage, compiled for events of a format; and the doubt about their way to it, for the channel's readers.
 
-        A live channel has no commit that could carry the doubt, so a strict source rejects the events, and subscribers
-        see a gap. Also raises what `compiled` raises.
+        Raises what `compiled` and `pass_on` raise.
         """
+        assert child.derivation is not None
         step, doubt = self._compile(stage, form)
+        return step, self.pass_on(doubt or find_block_doubt(child.derivation.parameters), child)
+
+    def pass_on(self, doubt: Doubt | None, child: ChannelInfo) -> Doubt | None:
+        """Return the doubt for a channel's readers.
+
+        A live channel has no commit that could carry it, so a strict source rejects the events with PBIO_REJECTED, and
+        subscribers see a gap.
+        """
         if doubt is None or not child.is_live:
-            return step, doubt
+            return doubt
         if resolve_strict(self._strict):
             raise PbioError("PBIO_REJECTED", doubt.reason, hint=f"{doubt.hint}, also where events are published")
         report_doubt(doubt, strict=False, reported=self._reported)
-        return step, None
+        return None
 
     def _compile(self, stage: Stage, form: Format) -> tuple[StageStep, Doubt | None]:
         with _CACHING:

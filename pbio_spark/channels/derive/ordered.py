@@ -37,7 +37,7 @@ from pbio_spark.channels.derive.derivatives import Derivatives
 from pbio_spark.channels.derive.deriver import Deriver, came_to_events, run_step
 from pbio_spark.channels.derive.plain import explaining_refusals
 from pbio_spark.channels.derive.step import EventSlice, NativeStep, Stage, StageStep, Statics, Tally
-from pbio_spark.channels.derive.step_doubts import stored_to_doubt
+from pbio_spark.channels.derive.step_doubts import find_block_doubt, stored_to_doubt
 from pbio_spark.channels.derive.timer import Period
 from pbio_spark.channels.derive.writes import FIELD, as_run, written
 from pbio_spark.channels.log.state import ChannelInfo, State
@@ -214,6 +214,7 @@ class _Ordered:
         if (master := self.master) is not None:
             whole.blocks[master.id] = master.version
             self.values = whole.writes.get(master.id, master).parameters
+        self.doubt = self.deriver.pass_on(find_block_doubt(self.values or self.how.parameters), self.child)
         steps = self._steps_apart(arrived)
         if steps is not None:
             made, afterwards = self._apart(arrived, steps, before, tally)
@@ -227,7 +228,8 @@ class _Ordered:
             after = afterwards[producer]
             if _DOUBT in held.text:
                 self.doubt = self.doubt or Kept(self.how, held.text).doubt
-            if new_doubt is not None and after.text != held.text:
+            # Events that leave the state as it was might have changed it with their right values.
+            if new_doubt is not None and after.text and (of_producers[producer] or after.text != held.text):
                 after = Held(Kept(self.how, after.text).spell_with(new_doubt), after.ran)
             if self.how.period is not None:
                 whole.due[self.child.id, producer] = after.ran + self.how.every
@@ -238,8 +240,9 @@ class _Ordered:
         self._check_sizes(states)
         whole.states += states
         if master is not None and self.values is not None:
-            whole.writes[master.id] = Change(master.id, self.values, master.write_delay or 0)
-            if self.values == master.parameters:
+            block = replace(self.values, doubt=self.doubt.code if self.doubt else self.values.doubt)
+            whole.writes[master.id] = Change(master.id, block, master.write_delay or 0)
+            if block == master.parameters and block.doubt == master.parameters.doubt:
                 del whole.writes[master.id]
         if self.only != ENQUEUE or tally.trapped or not made:  # `dequeue` may yet trap on them
             whole.report(self.child, [one.events for one in arrived], made, tally, self.doubt)
@@ -366,7 +369,7 @@ class Kept:
 
     As JSON text: `state`, and the static variables of each of `enqueue`, `dequeue` and `period`; those of `enqueue` are
     prefixed with the name of their program, so that they survive a replacement of code. `doubt` has the code of
-    a doubt about a step by which events have changed the state.
+    a doubt about a step by which events have reached the code.
     """
 
     def __init__(self, how: Derivation, text: str) -> None:
@@ -384,7 +387,7 @@ class Kept:
     @property
     def doubt(self) -> Doubt | None:
         """The doubt of all events that are made with this state."""
-        return stored_to_doubt(self._made[_DOUBT], "they have changed its state") if _DOUBT in self._made else None
+        return stored_to_doubt(self._made[_DOUBT], "they have reached its state") if _DOUBT in self._made else None
 
     def spell_with(self, doubt: Doubt | None) -> str:
         """`text`, with another doubt or none."""

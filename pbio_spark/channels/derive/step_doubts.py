@@ -14,6 +14,7 @@ import pyarrow as pa
 from morph import Rejection
 from pbio_spark.base.doubt_kinds import DoubtKind, DoubtSubject
 from pbio_spark.base.doubts import Doubt
+from pbio_spark.channels.commits.derivation import ParameterBlock
 from pbio_spark.engine.reading.doubts.expressions import find_expression_doubts
 from pbio_spark.engine.reading.doubts.query import ReadQuery
 from pbio_spark.engine.reading.doubts.steps import find_rival_programs
@@ -65,3 +66,9 @@ def list_step_doubts(
 def stored_to_doubt(code: str, reason: str) -> Doubt:
     """Return the doubt that a commit or a state has for the readers of a derived channel."""
     return Doubt(_KINDS.get(code, DoubtKind.SUSPECT_CODE), reason, _READERS_HINT)
+
+
+def find_block_doubt(block: ParameterBlock) -> Doubt | None:
+    """Return the doubt of all events that are made with the values of a block."""
+    reason = "they have reached the block that it shares; set_parameters with all of its values ends that"
+    return stored_to_doubt(block.doubt, reason) if block.doubt else None

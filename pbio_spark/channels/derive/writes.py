@@ -48,7 +48,7 @@ def as_written(text: str) -> str:
 
 def written(block: ParameterBlock, field: dict[str, Any]) -> ParameterBlock:
     """A block with the values that programs have left in its field. Raises ValueError for those that it cannot hold."""
-    return block.changed(_without_counts(field, block.first_values))
+    return replace(block.changed(_without_counts(field, block.first_values)), doubt=block.doubt)
 
 
 def _without_counts(value: Any, first: Any) -> Any:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterable
+from typing import NamedTuple
 
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
@@ -19,10 +20,20 @@ from pbio_spark.wire.resync import numbered
 
 log = logging.getLogger("pbio_spark.channels")
 
-GONE = "they are no longer kept"
-AT_SOURCES = "code that has state or calls services runs only at the sources"
-_AS_BEFORE = (
-    "to get them, subscribe as before; if the earlier code is doubted but right, open the space with strict=False"
+
+class MissCause(NamedTuple):
+    """Why a subscriber misses events, and how it can get them, if it can."""
+
+    reason: str
+    other_way: str = ""
+
+
+GONE = MissCause("they are no longer kept")
+REPLACED = MissCause("its code was replaced before they were read")
+IN_SPARK = MissCause("Spark runs code only at the sources")
+AT_SOURCES = MissCause(
+    "code that has state or calls services runs only at the sources",
+    "to get them, subscribe as before; if the earlier code is doubted but right, open the space with strict=False",
 )
 
 
@@ -56,7 +67,13 @@ def _in_parent(history: CommitHistory, parent: int, subscriber: Subscriber) -> P
 
 
 def report_missed(
-    history: CommitHistory, parent: ChannelInfo, name: str, start: Position, end: int, why: str, policy: LossPolicy
+    history: CommitHistory,
+    parent: ChannelInfo,
+    name: str,
+    start: Position,
+    end: int,
+    why: MissCause,
+    policy: LossPolicy,
 ) -> None:
     """Report the events of a channel that a subscriber misses, from a position to before the commit `end`."""
     reader = Subscriber(parent.id, name, start, seen=0, expires_after=1)
@@ -69,8 +86,8 @@ def report_missed(
     else:
         return
     events = f"{missed} of {parent.name!r} from {start} on"
-    reason = f"the subscriber {name!r} misses {events}, which came before its present code: {why}"
-    policy.report(reason, other_way=_AS_BEFORE if why == AT_SOURCES else "")
+    reason = f"the subscriber {name!r} misses {events}, which came before its present code: {why.reason}"
+    policy.report(reason, other_way=why.other_way)
 
 
 def warn_of_backlog(history: CommitHistory, channel: int, name: str, position: Position) -> None:

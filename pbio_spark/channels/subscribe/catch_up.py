@@ -26,7 +26,7 @@ from pbio_spark.channels.derive.step import EventSlice, Tally
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
-from pbio_spark.channels.presence.returning import AT_SOURCES, GONE, report_missed
+from pbio_spark.channels.presence.returning import AT_SOURCES, GONE, REPLACED, report_missed
 from pbio_spark.channels.subscribe.consumer import Consumer
 from pbio_spark.channels.subscribe.data_files import DataFiles
 from pbio_spark.channels.subscribe.reading import EventRange, Extent, FileRange, read_stretch
@@ -50,9 +50,7 @@ def plan_catch_up(consumer: Consumer, name: str, deriver: Deriver) -> CatchUp | 
     # The backlog is older than any change of the code or its parameters, so it gets those of the beginning.
     first = getattr(history.entry(child.id), "change", None)
     if not isinstance(first, Create) or (making(first.derivation), first.format) != (making(code), child.format):
-        report_missed(
-            history, parent, name, stored.position, child.id, "its code was replaced before they were read", policy
-        )
+        report_missed(history, parent, name, stored.position, child.id, REPLACED, policy)
         return None
     if code.is_ordered or code.writes or code.services:
         report_missed(history, parent, name, stored.position, child.id, AT_SOURCES, policy)
@@ -77,7 +75,7 @@ class CatchUp:
     ) -> None:
         assert child.derivation is not None
         self.parent, self.start, self.stop = parent, start, child.id
-        self._consumer, self._deriver, self._version = consumer, deriver, child.version
+        self._consumer, self._deriver, self._child = consumer, deriver, child
         self._stage, self._parameters = deriver.enqueue(parent, child), child.derivation.parameters.values
         self._reported: set[Doubt] = set()
 
@@ -87,7 +85,7 @@ class CatchUp:
 
     def as_derived(self, piece: EventRange) -> EventRange:
         """A piece with what the log says of derived events: they name their code, and have no sequence numbers."""
-        return replace(piece, group=replace(piece.group, derivation=self._version, sequence=None, sequences=None))
+        return replace(piece, group=replace(piece.group, derivation=self._child.version, sequence=None, sequences=None))
 
     def read(self, files: DataFiles, plan: ReadPlan, piece: EventRange) -> Iterator[pa.RecordBatch]:
         """What the code makes of a piece, as from `DataFiles.read`. Events on which it fails are a doubt."""
@@ -117,7 +115,7 @@ class CatchUp:
         """The ordinals of the events that pass, and what has become of them."""
         try:
             form = stored_format(piece.group.format, self._consumer.formats)
-            step, doubt = self._deriver.step_of(self.parent, self._stage, form)
+            step, doubt = self._deriver.step_of(self._child, self._stage, form)
         except PbioError as error:
             if error.code != "PBIO_REJECTED":
                 raise

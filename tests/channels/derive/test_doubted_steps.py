@@ -132,6 +132,46 @@ def test_state_that_such_events_have_changed_keeps_the_doubt(tmp_path):
         list(later.events())
 
 
+def test_state_keeps_the_doubt_of_events_that_have_left_it_as_it_was(tmp_path):
+    space = pbio.ChannelSpace.create(tmp_path)
+    sales = space.create_channel("sales", OLD)
+    large = space.derive_channel("large", sales, **CODES["state"])
+    sales.submit({"is_large": 1, "till": 0})
+    sales.submit(SALES[0], format=SHIPPED)
+    later = large.subscribe()
+    sales.submit({"is_large": 0, "till": 4})
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
+        list(later.events())
+
+
+@pytest.mark.parametrize("state", [None, {"n": 0}])
+@pytest.mark.parametrize("sale", SALES, ids=["unchanged", "changed"])
+def test_a_shared_block_keeps_the_doubt_until_all_of_its_values_are_set(tmp_path, sale, state):
+    def submit_and_read():
+        space = pbio.ChannelSpace.open(tmp_path)
+        with space.channel("above").subscribe() as subscription:
+            space.channel("tills").submit({"till": 5})
+            return [event.values["till"] for event in subscription.events()]
+
+    space = pbio.ChannelSpace.create(tmp_path)
+    space.create_parameters("seen", {"large": 0, "least": 0}, writable=True)
+    sales, tills = space.create_channel("sales", OLD), space.create_channel("tills", TILL)
+    space.derive_channel("counts", sales, filter="{ return param.large += input.is_large; }", parameters="seen")
+    space.derive_channel("above", tills, filter="{ return input.till > param.large; }", parameters="seen", state=state)
+    sales.submit(sale, format=SHIPPED)
+    space.set_parameters("seen", {"least": 1})
+    space.history.checkpoint()
+    with pytest.raises(pbio.PbioError, match=r"PBIO_DOUBTFUL_SCALE(?s:.*)set_parameters"):
+        submit_and_read()
+
+    space.set_parameters("seen", {"large": 0, "least": 1})
+    if state is None:
+        assert submit_and_read() == [5]
+    else:
+        with pytest.raises(pbio.PbioError, match=r"PBIO_DOUBTFUL_SCALE(?s:.*)its state"):
+            submit_and_read()
+
+
 def test_the_parent_has_the_right_events_as_the_hint_says(tmp_path):
     space = pbio.ChannelSpace.create(tmp_path)
     space.derive_channel("large", space.create_channel("sales", OLD), **CODES["filter"])

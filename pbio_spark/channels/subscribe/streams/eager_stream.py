@@ -16,7 +16,7 @@ from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.missed import LossPolicy
-from pbio_spark.channels.presence.returning import find_last_position, report_missed
+from pbio_spark.channels.presence.returning import IN_SPARK, find_last_position, report_missed
 from pbio_spark.channels.presence.subscribers import ANONYMOUS, EXPIRE_AFTER
 from pbio_spark.channels.presence.watch import release
 from pbio_spark.channels.subscribe.offset import LogOffset
@@ -85,11 +85,9 @@ class EagerStream:
         self.code_type = self.info.input or parent.format
         self.resumes = not self.is_new or last is not None
         if self.is_new and last is not None:
-            why = "Spark runs code only at the sources"
+            policy = LossPolicy(space.strict, fail_on_loss)
             try:
-                report_missed(
-                    space.history, parent, self.name, last, self.info.id, why, LossPolicy(space.strict, fail_on_loss)
-                )
+                report_missed(space.history, parent, self.name, last, self.info.id, IN_SPARK, policy)
             except PbioError:
                 self._detach()  # Otherwise the next attempt would resume after these events.
                 raise

@@ -34,6 +34,8 @@ STRICT_VARIABLE = "PBIO_STRICT"
 
 Strict: TypeAlias = bool | Literal["all"]
 """The value of `strict`, of which "all" is another spelling of True."""
+Strictness: TypeAlias = Strict | Literal["silent"] | None
+"""The same for a reader: None if it is not given, and "silent" for a tool that only looks."""
 
 _log = logging.getLogger("pbio_spark.source")
 _collected: ContextVar[list[PbioError] | None] = ContextVar("collected", default=None)
@@ -105,7 +107,7 @@ def resolve_strict(strict: Strict | None) -> bool:
 
 def report_doubt(
     doubt: Doubt,
-    strict: Strict | Literal["silent"] | None,
+    strict: Strictness,
     *,
     place: str | None = None,
     reported: set[Doubt] | None = None,

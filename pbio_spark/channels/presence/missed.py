@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import logging
 from dataclasses import dataclass
-from typing import Literal
 
 from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt, Strict, report_doubt
+from pbio_spark.base.doubts import Doubt, Strictness, report_doubt
 
 LOSS_HINT = Remedy(
     "to continue without the unread events, give {}",
@@ -22,7 +21,7 @@ log = logging.getLogger("pbio_spark.channels")
 class LossPolicy:
     """The options of a reader that decide whether missed events stop it."""
 
-    strict: Strict | Literal["silent"] | None
+    strict: Strictness
     fail_on_loss: bool = True
 
     def report(self, reason: str, *, warns: bool = True, other_way: str = "") -> None:

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Literal
 
-from pbio_spark.base.doubts import Doubt, Strict, report_doubt
+from pbio_spark.base.doubts import Doubt, Strictness, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.commit import Commit, Create, Data, Drop
 from pbio_spark.channels.derive.losses import LOSS
@@ -69,7 +69,7 @@ class LogFollower:
         pattern: str | None = None,
         fail_on_loss: bool = True,
         known: int | None = None,
-        strict: Strict | Literal["silent"] | None = None,
+        strict: Strictness = None,
     ) -> None:
         """
         Args:

@@ -22,7 +22,7 @@ from pbio_spark.channels.rejections import reject_events
 from pbio_spark.channels.subscribe.options import SubscriptionOptions
 from pbio_spark.channels.subscribe.unfilled import refuse_unfilled
 from pbio_spark.channels.types import AnyType, channel_format, event_format
-from pbio_spark.channels.versions import describe_event, find_lineage
+from pbio_spark.channels.versions import find_lineage
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.planning.reader_programs import check_filter
@@ -133,12 +133,12 @@ class SubscriberPlanner:
         version = self.wanted[name]
         return ReaderType(self.types[name], version, is_exact=True) if isinstance(version, Format) else self.types[name]
 
-    def _describe(self, form: Format) -> tuple[Format, ...]:
+    def _describe(self, form: Format, lineage: tuple[str, ...]) -> tuple[Format, ...]:
         """The channel's history, as far as events of a format need it."""
         if [form] == list(self.wanted.values()):
             return ()
         has_steps = any(map(carries_transforms, self._own_formats))
-        return describe_event(self.channel, form, self._formats, self._look_up, has_steps=has_steps)
+        return load_versions(lineage, self._formats).describe([form], has_steps=has_steps)
 
     def also_take(self, form: Format) -> None:
         """Add the type of a format to `types`, and plan all formats again."""
@@ -155,7 +155,8 @@ class SubscriberPlanner:
     def _find_plan(self, form: Format) -> tuple[ReadPlan, str | None] | None:
         own = channel_format(self.channel, self._formats)
         any_type = ReadRequest(reader_types=tuple(map(self._reader_type, self.types)), has_threshold=self._takes_rest)
-        described = self._describe(form)
+        lineage = find_lineage(self.channel, form, self._look_up)
+        described = self._describe(form, lineage)
         route = ReadPlanner.among(any_type, [*self._own_formats, *described], self._formats).resolve(form, own)
         if isinstance(route, Rejection):
             if self._takes_rest:
@@ -170,7 +171,6 @@ class SubscriberPlanner:
         )
         if (type_, record) not in self._planners:
             self._planners[type_, record] = self._new_planner(record, self._reader_type(type_))
-        lineage = find_lineage(self.channel, form, self._look_up)
         summary = InputSummary([form], described, channel=own, lineages=[lineage])
         return self._planners[type_, record].plan(summary), type_
 
@@ -195,7 +195,8 @@ class SubscriberPlanner:
         """The fields of a type that events of a format leave null; or why they do not reach the type."""
         request = ReadRequest.of_type(self._reader_type(type_), on_reject="drop")
         planner = ReadPlanner.among(request, self._own_formats, self._formats)
-        converter = planner.plan(InputSummary([form], self._describe(form), channel=own)).converters[form.id]
+        described = self._describe(form, find_lineage(self.channel, form, self._look_up))
+        converter = planner.plan(InputSummary([form], described, channel=own)).converters[form.id]
         return converter if isinstance(converter, Rejection) else converter.unfilled
 
 

@@ -13,12 +13,12 @@ from ecode.native import Kernel
 from ecode.native.lazy import AnyKernel
 from ecode.support.remedies import Remedy, recall_hint
 from morph import Rejection
-from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.doubts import Doubt, Strictness
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns import NOTHING_EXCLUDED, BlockFilter
 from pbio_spark.engine.pushdown.predicates import TRUE, Predicate
 from pbio_spark.engine.pushdown.pruning import Pushdown
-from pbio_spark.engine.reading.request import BatchLimits, ErrorPolicy, Selection, Strictness, Wording
+from pbio_spark.engine.reading.request import BatchLimits, ErrorPolicy, Selection, Wording
 from pbio_spark.engine.values.rows import columns_to_batch
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore

@@ -16,7 +16,7 @@ from morph.planning.padded import with_padded_nulls
 from morph.planning.reader import Pin, ReaderSpec
 from morph.twins import list_fixed_arrays
 from morph.units import NO_UNITS, Units
-from pbio_spark.base.doubts import Doubt, Strict, resolve_strict
+from pbio_spark.base.doubts import Doubt, Strictness, resolve_strict
 from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
@@ -36,7 +36,6 @@ STATE = "state"
 
 
 OnReject: TypeAlias = Literal["fail", "drop", "corrupt"]
-Strictness: TypeAlias = Strict | Literal["silent"] | None
 
 
 @dataclass(frozen=True, slots=True)

@@ -37,7 +37,7 @@ class BatchReader(DataSourceReader):
         return [InputPartition(task) for task in self.scan.tasks]
 
     def read(self, partition: InputPartition | None) -> Iterator[pa.RecordBatch]:
-        if partition is None:  # Spark runs one task if there are none
+        if partition is None or partition.value is None:  # Spark runs one task if there are none
             return iter(())
         work, paths = partition.value
         if paths:

@@ -35,9 +35,9 @@ _HINT = (
 )
 _READERS_HINT = (
     "for the right events, read the parent in the version that the code sees, with the code as filter "
-    "and transform, and follow the hint of that read; later events need code for their own version, on a handle of "
-    "that version; or, if the step is right, give a read strict=false, open the space with strict=False, or set "
-    "PBIO_STRICT=false"
+    "and transform, and follow the hint of that read (a stream that names another channel starts again, so give it a "
+    "new checkpoint and table); later events need code for their own version, on a handle of that version; or, if the "
+    "step is right, give a read strict=false, open the space with strict=False, or set PBIO_STRICT=false"
 )
 _KINDS = {kind.value.code: kind for kind in DoubtKind if kind.value.subject is DoubtSubject.STEPS}
 

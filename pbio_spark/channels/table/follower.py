@@ -183,8 +183,7 @@ class ChannelFollower(Follower):
     def _resumed(self, stored: Mapping[str, Any]) -> LogOffset:
         """A stored offset, for the channels that are read now."""
         log, *_ = self._open(stored)
-        offset = json_to_offset(stored, log.space.id)
-        return log.resumed(offset if log.eager is None else log.eager.resumed(offset))
+        return log.resumed(json_to_offset(stored, log.space.id))
 
     def initial_offset(self) -> Offset:
         log, _, subscriber = self._open()

@@ -6,9 +6,9 @@ from datetime import UTC, datetime
 import pytest
 
 from pbio_spark import Modulator, PbioError, evolve
-from pbio_spark.channels.subscribe.streams.eager_stream import EagerStream
 from tests.channels.clock import stamp_files
 from tests.channels.spaces import again
+from tests.spark.channels.query import Query
 
 LOAD = {"node": {"load": "float64"}}
 HIGH = Modulator(filter="{ return input.load > 10; }")
@@ -243,7 +243,7 @@ def test_an_expired_subscriber_catches_up_with_its_old_code(loads, monkeypatch):
 def test_a_stream_with_new_code_is_told_what_it_misses(loads, caplog):
     page(loads)
     loads.submit(rows(1, 11))
-    EagerStream(loads.space, loads.info, HIGH, "pager", fail_on_loss=False)
+    Query(loads.space, channel=loads.name, modulator=HIGH.filter, subscriber="pager", failOnDataLoss=False)
     assert "'pager' misses 2 events" in caplog.text
 
 

@@ -144,6 +144,51 @@ def test_other_code_on_an_old_checkpoint_is_said(space: ChannelSpace, stocks: Ch
     assert prices(of(space, query.offset, subscriber="desk")) == [4]
 
 
+AS_FILTER = {"channel": "stocks", "filter": "{ return input.price > 2; }"}
+
+
+@pytest.mark.parametrize("name", [{}, {"subscriber": "desk"}], ids=["anonymous", "named"])
+def test_a_stream_goes_on_without_its_modulator(space, stocks, name):
+    submit(stocks, 9)
+    query = of(space, **name)
+    submit(stocks, 1, 3)
+    assert prices(query) == [3]
+    query.planner.stop()
+    submit(stocks, 2, 4)
+    again = Query(space, query.offset, **AS_FILTER, **name)
+    assert prices(again) == [4]
+    submit(stocks, 5)
+    assert prices(Query(space, again.offset, **AS_FILTER, **name)) == [5]
+
+
+@pytest.mark.parametrize(("start", "due"), [("latest", [4]), ("earliest", [9, 3, 4])])
+def test_a_name_goes_on_without_its_modulator_and_its_checkpoint(space, stocks, start, due):
+    submit(stocks, 9)
+    query = of(space, subscriber="desk")
+    submit(stocks, 1, 3)
+    assert prices(query) == [3]
+    submit(stocks, 2, 4)
+    assert prices(Query(space, **AS_FILTER, subscriber="desk", startingOffsets=start)) == due
+
+
+@pytest.mark.triggers
+def test_a_modulator_stays_until_its_commit_is_finished(space, stocks):
+    query = of(space, subscriber="desk", maxRecordsPerTrigger=1)
+    submit(stocks, 1, 3, 4)
+    assert len(query.batch()) == 1
+    with pytest.raises(PbioError, match=r"PBIO_BAD_OFFSET(?s:.*)without a limit"):
+        Query(space, query.offset, **AS_FILTER, subscriber="desk").batches()
+    rest = of(space, query.offset, subscriber="desk")
+    assert prices(rest) == [4]
+    submit(stocks, 5)
+    assert prices(Query(space, rest.offset, **AS_FILTER, subscriber="desk")) == [5]
+
+
+@pytest.mark.more
+def test_spark_reads_no_rows_where_there_is_no_task(spark, space, stocks):
+    assert spark.read.format("pbio").option("channel", "stocks").load(space.root).collect() == []
+
+
 def test_under_a_name_the_code_stays(space: ChannelSpace, stocks: Channel) -> None:
     query = of(space, subscriber="desk")
     submit(stocks, 3)

@@ -103,7 +103,7 @@ def _corrects(query: ReadQuery, step: Transform, rival: Transform) -> bool:
 def spell_own_version(query: ReadQuery) -> str:
     """The way around a step for a subscriber or a deserialiser, which takes no entries."""
     versions = " or ".join(dict.fromkeys(query.label(form.id.hex()) for form in query.formats))
-    return f"give the events' own version, {versions}, as the type, or give a subscriber a handler for each version"
+    return f"give a subscriber a handler for each version, or give events their own version, {versions}, as the type"
 
 
 def _find_unused(query: ReadQuery, route: Route, columns: Sequence[Path], entry: TransformText) -> Iterator[PbioError]:

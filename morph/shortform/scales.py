@@ -485,7 +485,8 @@ def _compares_cut(op: str, amount: Amount, other: Amount) -> bool:
     """Whether the decimals that an amount has lost could change a comparison. They cannot in `price / 100 >= 2`."""
     is_count = re.fullmatch(r"[1-9]\d*[uUlL]*", other.term.text) is not None
     is_exact = op in (">=", "<") and amount.is_quotient and is_count
-    is_in_cents = other.is_stored or (other.scale is None and _may_be_percentage(amount))
+    is_limit = other.scale is None and (bool(other.factors) or other.is_open)  # which zero is not
+    is_in_cents = other.is_stored or (is_limit and _may_be_percentage(amount))
     return op in COMPARISONS and amount.is_cut and amount.is_stored and not (is_in_cents or is_exact)
 
 

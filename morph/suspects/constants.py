@@ -39,6 +39,9 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
         self._cast_limits = set[Fraction]()
         """The constants that the cast of a decimal has been compared with."""
         self._tests_sign = any(map(_is_sign_test, walk_syntax(text.body)))
+        products = (node for node in walk_syntax(text.body) if isinstance(node, syntax.Binary) and node.op == "*")
+        self._multiplied = {side.at for node in products for side in (node.left, node.right)}
+        """The offsets of factors. A sum that is one rounds no quotient."""
         self._comparisons: dict[int, Correction] = {}
         """The corrections of comparisons, by their offsets."""
         self._origins: dict[str, Sequence[Assignment] | syntax.Expression] = {}
@@ -146,6 +149,8 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
         stored, amount = spell(Fraction(1)), spell(scale)
         if self._may_be_one(size, model):
             return f"for {text}, write `{stored}` if it means 1, or else `{amount}`"
+        if size in self._roundings and self._operator == "-":
+            return f"for {text}, write `{stored}` if it rounds, or else `{amount}`"
         factor = math.prod((one for one in model.factors if is_power(one, 10)), start=Fraction(1))
         if factor == 1 or self._keeps_scale(model):
             return ""
@@ -178,7 +183,8 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
             return True
         is_behind_division = 1 / (2 * size) in model.factors  # as the 1 of `price / 2 + 1`, which rounds nothing
         is_discount = self._operator == "-" and not self._tests_sign  # to subtract rounds only negative numbers
-        is_stored = size in self._cast_limits or (size in self._roundings and not is_discount)
+        may_round = size in self._roundings and not is_discount and self._at not in self._multiplied
+        is_stored = may_round or size in self._cast_limits
         return size.denominator == 1 and is_stored and not is_behind_division
 
     def _is_sum_of_inputs(self, term: Term) -> bool:
@@ -212,7 +218,8 @@ def _computes(value: syntax.Node) -> bool:
 def _is_sign_test(node: syntax.Node) -> bool:
     if not (isinstance(node, syntax.Binary) and node.op in ("<", "<=", ">", ">=")):
         return False
-    return any(isinstance(side, syntax.NumberLiteral) and side.value == 0 for side in (node.left, node.right))
+    sides = (side.operand if isinstance(side, syntax.Cast) else side for side in (node.left, node.right))
+    return any(isinstance(side, syntax.NumberLiteral) and side.value == 0 for side in sides)
 
 
 def _list_roundings(body: syntax.Node) -> set[Fraction]:

@@ -18,6 +18,12 @@ from pbio_spark.versioning.lineage import load_versions
 from pbio_spark.versioning.names.write_labels import find_in_space
 from pbio_spark.versioning.schema_names import has_type
 
+_EARLIER_PROGRAM = (
+    "to publish with an earlier program, give it to create_channel with exist_ok=True, or for another machine to "
+    "submit as format; to go back to it in the current version, spell the step otherwise, as with `+ 0`"
+)
+_READERS_CORRECT = "a channel corrects only its current version; readers correct others with an entry of transforms"
+
 
 def find_version(
     type_: AnyType, lineage: tuple[str, ...], store: FormatStore, *, is_of_first_release: bool = False
@@ -49,10 +55,9 @@ def as_read(info: ChannelInfo, version: str | None) -> ChannelInfo:
 
 def check_same_program(form: Format, version: Format, info: ChannelInfo, store: FormatStore) -> None:
     """Raise PBIO_TWO_PROGRAMS if a format would be stored as a version whose step gives other values than its own."""
-    hint = (
-        f"for a new meaning, evolve from the channel's version {info.format}; to correct the step, give the format to "
-        "evolve_channel"
-    )
+    is_current = version.record == stored_format(info.format, store).record
+    correct = "to correct the step, give the format to evolve_channel" if is_current else _READERS_CORRECT
+    hint = f"for a new meaning, evolve from the channel's version {info.format}; {correct}"
     _refuse_rival(form, version, info, store, hint)
 
 
@@ -60,12 +65,18 @@ def check_last_program(form: Format, version: Format, info: ChannelInfo, store: 
     """Raise PBIO_TWO_PROGRAMS unless a format has the program that a channel has got last for one of its versions."""
     later = (stored_format(key, store) for key in info.types[info.types.index(version.id.hex()) :])
     *_, last = (one for one in later if one.record == version.record)
-    hint = (
-        "to publish with an earlier program, give it to create_channel with exist_ok=True; to go back to it, spell "
-        "the step otherwise, as with `+ 0`. Only the current version can be corrected here; readers correct the steps "
-        "of others with an entry of transforms"
-    )
-    _refuse_rival(form, last, info, store, hint)
+    is_earlier = carries_transforms(form) and has_earlier_program(form, info, store)
+    _refuse_rival(form, last, info, store, _EARLIER_PROGRAM if is_earlier else _READERS_CORRECT)
+
+
+def has_earlier_program(form: Format, info: ChannelInfo, store: FormatStore) -> bool:
+    """Whether a format has the type and the text of steps that a channel has had before, on any machine."""
+
+    def spell(one: Format) -> object:
+        return [(step.ecode, step.upgrade) for step in one.transforms]
+
+    earlier = (stored_format(key, store) for key in info.earlier)
+    return any(one.record == form.record and spell(one) == spell(form) for one in earlier)
 
 
 def _refuse_rival(form: Format, version: Format, info: ChannelInfo, store: FormatStore, hint: str) -> None:

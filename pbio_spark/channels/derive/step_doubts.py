@@ -70,5 +70,8 @@ def stored_to_doubt(code: str, reason: str) -> Doubt:
 
 def find_block_doubt(block: ParameterBlock) -> Doubt | None:
     """Return the doubt of all events that are made with the values of a block."""
-    reason = "they have reached the block that it shares; set_parameters with all of its values ends that"
+    reason = (
+        "they have reached the block that it shares; to end that, replace any code with state that assigns to the "
+        "block by code with other state, and then give set_parameters all values"
+    )
     return stored_to_doubt(block.doubt, reason) if block.doubt else None

@@ -43,6 +43,8 @@ from pbio_spark.formats import Format
 
 log = logging.getLogger("pbio_spark.channels")
 
+_LIVE_LOSS = f"{LOSS}, or the log of that source has a doubt about a step"
+
 _LOOK = 0.05
 """Seconds between two looks at whether a subscriber of this process has made room for a backlog."""
 
@@ -202,7 +204,7 @@ class LiveDeriver:
     def _skip(self, channel: int, count: int, sending: Sending) -> None:
         """Leave out the numbers of events that code could not get, so that subscribers see a gap."""
         route, inlet = self._flows.outlet.route(channel), self._flows.node.parts.get("sink")
-        self._flows.outlet.refuse(loss := Refusal(channel, self._deriver.source.name, LOST, LOSS))
+        self._flows.outlet.refuse(loss := Refusal(channel, self._deriver.source.name, LOST, _LIVE_LOSS))
         with route.lock:
             route.position = route.count[0] = route.count[0] + count
             if type(inlet) is Inlet:

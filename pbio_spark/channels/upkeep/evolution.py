@@ -29,7 +29,7 @@ from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.reading import EventRange, FileRange
 from pbio_spark.channels.types import AnyType, channel_format, successor_format
 from pbio_spark.channels.upkeep.value_checks import may_refuse_values
-from pbio_spark.channels.versions import check_last_program, find_version
+from pbio_spark.channels.versions import check_last_program, find_version, has_earlier_program
 from pbio_spark.engine.columns import RecordRoute
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planner import ReadPlanner
@@ -239,6 +239,8 @@ def _find_known(type_: AnyType, form: Format, info: ChannelInfo, store: FormatSt
     if known is None or known == form or known.id.hex() not in info.types:
         return known
     is_correction = known.id.hex() == info.format and carries_transforms(form)
+    if is_correction and has_earlier_program(form, info, store):  # An old sender takes no correction back.
+        check_last_program(form, known, info, store)
     return None if is_correction or known.record != form.record else known
 
 

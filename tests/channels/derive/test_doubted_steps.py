@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 from decimal import Decimal
+from functools import partial
 
 import pytest
 
@@ -103,7 +104,7 @@ def test_a_live_source_decides_for_its_subscribers(tmp_path, strict):
     with large.subscribe() as subscription:
         space.evolve_channel("sales", SHIPPED).submit(SALES[1])
         if strict is None:
-            with pytest.raises(pbio.PbioError, match="PBIO_EVENTS_GONE"):
+            with pytest.raises(pbio.PbioError, match=r"PBIO_EVENTS_GONE(?s:.*)doubt"):
                 list(subscription.events(timeout=0))
         else:
             assert [event.values for event in subscription.events(timeout=0)] == [{"till": 2}]
@@ -250,6 +251,47 @@ def test_a_correction_is_taken_back_as_the_hint_says(tmp_path):
     assert read_km(tmp_path, channel="a") == [1, 2]
 
 
+def test_an_old_sender_on_another_machine_takes_no_correction_back(tmp_path):
+    sparc = pbio.evolve(WAY, pbio.Format.of(METRES, "sparc"), changes={"km": "m / 100"})
+    channel = evolve_way(tmp_path, "a", WRONG, RIGHT)
+    with pytest.raises(pbio.PbioError, match=r"PBIO_TWO_PROGRAMS(?s:.*)submit as format"):
+        pbio.ChannelSpace.open(tmp_path).evolve_channel("a", sparc)
+    channel.submit({"m": 2000.0}, format=sparc)
+    assert pbio.read_arrow(tmp_path, channel="a").to_pylist() == [{"m": 2000.0}]
+    with pytest.raises(pbio.PbioError, match="PBIO_TWO_PROGRAMS"):
+        read_km(tmp_path, channel="a")
+
+
+def test_a_new_version_on_a_corrected_step_needs_the_correction_itself(tmp_path):
+    later = pbio.evolve(RIGHT, {"way": {"m": "float64", "n": "int32"}}, changes={})
+    evolve_way(tmp_path, "a", WRONG, later).submit({"m": 2000.0, "n": 1})
+    with pytest.raises(pbio.PbioError, match="PBIO_TWO_PROGRAMS"):
+        read_km(tmp_path, channel="a")
+    pbio.ChannelSpace.open(tmp_path).evolve_channel("a", RIGHT)
+    assert read_km(tmp_path, channel="a") == [2]
+
+
+def test_the_doubt_of_a_block_ends_as_the_message_says_if_its_writer_has_state(tmp_path):
+    space = pbio.ChannelSpace.create(tmp_path)
+    space.create_parameters("seen", {"large": 0}, writable=True)
+    sales = space.create_channel("sales", OLD)
+    count = "{{ state.{0} += input.is_large; return param.large = state.{0}; }}"
+    space.derive_channel("counts", sales, filter=count.format("n"), parameters="seen", state={"n": 0})
+    above = space.derive_channel("above", sales, filter="{ return input.till > param.large; }", parameters="seen")
+    sales.submit(SALES, format=SHIPPED)
+    later = above.subscribe()
+    sales.submit({"is_large": 0, "till": 5})
+    with pytest.raises(pbio.PbioError, match="other state, and then give set_parameters"):
+        list(later.events())
+
+    space.replace_channel("counts", filter=count.format("m"), parameters="seen", state={"m": 0})
+    space.set_parameters("seen", {"large": 0})
+    later = above.subscribe()
+    for till in (6, 7):
+        sales.submit({"is_large": 1, "till": till})
+    assert [event.values["till"] for event in later.events()] == [6, 7]
+
+
 def test_state_below_a_doubted_channel_keeps_the_doubt_and_needs_no_room_for_it(tmp_path):
     space = pbio.ChannelSpace.create(tmp_path, source=pbio.Source(max_state=25))
     sales = space.create_channel("sales", OLD)
@@ -267,5 +309,7 @@ def test_state_below_a_doubted_channel_keeps_the_doubt_and_needs_no_room_for_it(
 def test_the_correction_of_an_earlier_version_is_refused_and_not_ignored(tmp_path):
     later = pbio.evolve(WRONG, {"way": {"m": "float64", "n": "int32"}}, changes={})
     evolve_way(tmp_path, "a", WRONG, later, WRONG)
-    with pytest.raises(pbio.PbioError, match="PBIO_TWO_PROGRAMS"):
-        pbio.ChannelSpace.open(tmp_path).evolve_channel("a", RIGHT)
+    space = pbio.ChannelSpace.open(tmp_path)
+    for give in (space.evolve_channel, partial(space.create_channel, exist_ok=True)):
+        with pytest.raises(pbio.PbioError, match=r"PBIO_TWO_PROGRAMS(?s:.*)only its current version"):
+            give("a", RIGHT)

@@ -41,7 +41,7 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
         self._tests_sign = any(map(_is_sign_test, walk_syntax(text.body)))
         products = (node for node in walk_syntax(text.body) if isinstance(node, syntax.Binary) and node.op == "*")
         self._multiplied = {side.at for node in products for side in (node.left, node.right)}
-        """The offsets of factors. A sum that is one rounds no quotient."""
+        """The offsets of factors."""
         self._comparisons: dict[int, Correction] = {}
         """The corrections of comparisons, by their offsets."""
         self._origins: dict[str, Sequence[Assignment] | syntax.Expression] = {}
@@ -149,7 +149,7 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
         stored, amount = spell(Fraction(1)), spell(scale)
         if self._may_be_one(size, model):
             return f"for {text}, write `{stored}` if it means 1, or else `{amount}`"
-        if size in self._roundings and self._operator == "-":
+        if size in self._roundings and self._needs_sign():
             return f"for {text}, write `{stored}` if it rounds, or else `{amount}`"
         factor = math.prod((one for one in model.factors if is_power(one, 10)), start=Fraction(1))
         if factor == 1 or self._keeps_scale(model):
@@ -182,10 +182,13 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
         if self._operator != "=" and (rounds or any(map(is_temperature, model.units))):
             return True
         is_behind_division = 1 / (2 * size) in model.factors  # as the 1 of `price / 2 + 1`, which rounds nothing
-        is_discount = self._operator == "-" and not self._tests_sign  # to subtract rounds only negative numbers
-        may_round = size in self._roundings and not is_discount and self._at not in self._multiplied
+        may_round = size in self._roundings and (self._tests_sign or not self._needs_sign())
         is_stored = may_round or size in self._cast_limits
         return size.denominator == 1 and is_stored and not is_behind_division
+
+    def _needs_sign(self) -> bool:
+        """Whether the current sum can round only with the help of a sign: it subtracts, or is multiplied."""
+        return self._operator == "-" or self._at in self._multiplied
 
     def _is_sum_of_inputs(self, term: Term) -> bool:
         """Whether a term only adds fields, and so has no fraction of a stored number."""

@@ -68,7 +68,6 @@ WRONG = [
     (of_unit("degF"), "old.x = (new.low + new.high) / 2;", 212),
 ]
 MORE_WRONG = [
-    (MONEY, "old.x = 20 * (new.price + 50) / 100;", Decimal("10.30")),
     (MONEY, "old.x = new.price + 1;", Decimal("2.5")),
     (MONEY, "old.x = new.price; if (old.x > 100) old.x = 0;", Decimal("1.5")),
     (MONEY, "old.x = new.price * 1.25 > 100 ? 0 : new.price;", Decimal("1.5")),
@@ -506,6 +505,7 @@ def test_a_comparison_that_has_dropped_the_decimals_is_doubted(tmp_path, conditi
         "old.x = new.price / 100.0 * 15 > 22;",
         "old.x = (new.price + new.weight) / 100.0 * 15 > 52;",
         "old.x = (new.price < (long) 0 ? (new.price - 50) / 100 : (new.price + 50) / 100) == 2;",
+        "long s = new.price < 0 ? -1 : 1; long n = s * (s * new.price + 50) / 100; old.x = n == 2;",
         "old.x = (new.price < 0 ? (new.price - 50) / 100 : (new.price + 50) / 100) == 2;",
         "old.x = new.price * 100 / new.weight >= 75;",
     ],
@@ -528,6 +528,7 @@ def test_a_quotient_whose_lost_decimals_are_meant_or_do_not_matter_is_silent(tmp
         ("old.x = new.price; if (new.price * 15 / 100 > ?) old.x = 0;", "5", ["1.5", "0"]),
         ("old.x = new.price; if (7.5 * new.price / 100.0 >= ?) old.x = 0;", "5", ["1.5", "0"]),
         ("long n = (new.weight * 40 - ?) / 100; old.x = (long) n;", "50", ["0.79", "0.30"]),
+        ("old.x = 20 * (new.price + ?) / 100;", "50", ["0.40", "10.30"]),
         ("old.x = new.weight / 100.0 * (? + new.price);", "100", ["5", "203"]),
         ("long c = new.fee / 100; if (c < (long) 500) c = ?; old.x = c;", "5", ["5", "500", "0.05"]),
     ],

@@ -183,7 +183,8 @@ class ChannelFollower(Follower):
     def _resumed(self, stored: Mapping[str, Any]) -> LogOffset:
         """A stored offset, for the channels that are read now."""
         log, *_ = self._open(stored)
-        return log.resumed(json_to_offset(stored, log.space.id))
+        offset = json_to_offset(stored, log.space.id)
+        return log.resumed(offset if log.eager is None else log.eager.resumed(offset))
 
     def initial_offset(self) -> Offset:
         log, _, subscriber = self._open()

@@ -7,7 +7,7 @@ from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property, partial
-from typing import Literal, override
+from typing import Literal
 
 from ecode.support.remedies import Remedy
 from ecode.support.suggest import did_you_mean
@@ -26,7 +26,6 @@ from pbio_spark.channels import (
     reinstate,
 )
 from pbio_spark.channels.presence.missed import LossPolicy
-from pbio_spark.channels.presence.returning import find_last_position
 from pbio_spark.channels.subscribe.early_start import check_start
 from pbio_spark.channels.table.backlog import StreamLag
 from pbio_spark.channels.versions import find_version
@@ -71,7 +70,9 @@ class ChannelLog(LogFollower):
         self._options = options
         state = self.space.history.snapshot()
         infos = [info.as_of(types.get(info.id)) for info in choose_channels(state.channels, options, root)]
-        self._left_at = self._reinstate(infos)
+        if options.subscriber is not None:
+            policy = LossPolicy(options.strict, options.fail_on_data_loss)
+            reinstate(self.space.folder, self.space.history, {info.id for info in infos}, options.subscriber, policy)
         if options.modulator is not None:
             (parent,), name, fail = infos, options.subscriber or reader, options.fail_on_data_loss
             formats = self.space.formats
@@ -80,10 +81,8 @@ class ChannelLog(LogFollower):
             named = version if version == parent.lineage[-1] else None
             if code_type in parent.lineage and find_redefined(parent.as_of(version), code_type, formats):
                 version = code_type
-            seen, modulator = parent.as_of(version), options_to_modulator(options)
-            self.eager = EagerStream(
-                self.space, seen, modulator, name, fail_on_loss=fail, named=named, left_at=self._left_at
-            )
+            modulator = options_to_modulator(options)
+            self.eager = EagerStream(self.space, parent.as_of(version), modulator, name, fail_on_loss=fail, named=named)
             infos = [self.eager.info]
         where = self.space.folder, self.space.history, infos
         pattern, known = options.channel_pattern, state.version if self.eager is None else self.eager.info.id
@@ -94,56 +93,13 @@ class ChannelLog(LogFollower):
             LogFollower, *where, pattern=pattern, fail_on_loss=False, known=known, strict="silent"
         )
 
-    def _reinstate(self, infos: Sequence[ChannelInfo]) -> Position | None:
-        """Bring back an expired subscriber. Return how far its name has read a single channel, with any code."""
-        folder, history, options = self.space.folder, self.space.history, self._options
-        if options.subscriber is None:
-            return None
-        policy = LossPolicy(options.strict, options.fail_on_data_loss)
-        expired = reinstate(folder, history, {info.id for info in infos}, options.subscriber, policy)
-        if len(infos) != 1:
-            return None
-        return find_last_position(folder, history, infos[0].id, options.subscriber, expired)
-
     @cached_property
     def backlog(self) -> StreamLag:
         return StreamLag(self._follow_again())
 
     def first(self, default: Literal["earliest", "latest"], *, is_stream: bool = False) -> LogOffset:
         """Where reading begins, by the options."""
-        first = (self.start_following if is_stream else self.start)(self._find_start(default))
-        if is_stream and self.eager is None and self._left_at is not None and self._left_at < first.position:
-            return self.start(self._left_at)  # The name has had a modulator.
-        return first
-
-    @override
-    def resumed(self, offset: LogOffset) -> LogOffset:
-        """A stream that gains, changes or loses a modulator goes on at the commit that it has reached."""
-        return super().resumed(self._without_code(offset) if self.eager is None else self.eager.resumed(offset))
-
-    def _without_code(self, offset: LogOffset) -> LogOffset:
-        """Move the offset of a modulator's channel to its parent. Raises PBIO_BAD_OFFSET inside a commit."""
-        if offset.channels is None or len(offset.channels) != 1 or offset.channels <= self.infos.keys():
-            return offset
-        (channel,) = offset.channels
-        history = self.space.history
-        known = history.channel(channel) or getattr(history.entry(channel), "change", None)
-        code = getattr(known, "derivation", None)
-        if code is None or not code.is_temporary or code.parent not in self.ids:
-            return offset
-        start = offset.start(channel)
-        if start != Position(start.version):
-            raise PbioError(
-                "PBIO_BAD_OFFSET",
-                f"the stream has read a part of commit {start.version} with a modulator, whose events have other "
-                "positions than those of the channel",
-                file=self.space.root,
-                hint=Remedy(
-                    "run it with {modulator} and without a limit per trigger until it has caught up, and then "
-                    "leave the code out"
-                ),
-            )
-        return replace(LogOffset.of({code.parent: start}, start), formats=offset.formats)
+        return (self.start_following if is_stream else self.start)(self._find_start(default))
 
     def check_start(self) -> None:
         """Report a new stream whose modulator does not get the stored events that it asks for."""

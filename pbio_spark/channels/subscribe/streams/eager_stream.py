@@ -16,7 +16,7 @@ from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.missed import LossPolicy
-from pbio_spark.channels.presence.returning import IN_SPARK, report_missed
+from pbio_spark.channels.presence.returning import IN_SPARK, find_last_position, report_missed
 from pbio_spark.channels.presence.subscribers import ANONYMOUS, EXPIRE_AFTER
 from pbio_spark.channels.presence.watch import release
 from pbio_spark.channels.subscribe.offset import LogOffset
@@ -61,14 +61,12 @@ class EagerStream:
         *,
         fail_on_loss: bool = True,
         named: str | None = None,
-        left_at: Position | None = None,
     ) -> None:
         """
         Args:
             name: of a reader that returns, or has a name of its own; None for a new reader without a name.
             fail_on_loss: whether events that no source has derived are an error, or are skipped with a warning.
             named: the ID of the version of the parent with which kept code must agree.
-            left_at: how far its name has read the parent, with any code.
 
         Raises what `ChannelSpace.attach` raises.
         """
@@ -80,13 +78,16 @@ class EagerStream:
         self._asked = time.monotonic()
         self._refusals = CodeRefusals(parent.name)
         self._expire_after = QUERY_PRESENCE if name is None or name.startswith(ANONYMOUS) else EXPIRE_AFTER
+        last = None
+        if name is not None and not name.startswith(ANONYMOUS):
+            last = find_last_position(space.folder, space.history, parent.id, name)
         self.info, self.name, self.is_new = space.attach(parent, modulator, name, self._expire_after, named=named)
         self.code_type = self.info.input or parent.format
-        self.resumes = not self.is_new or left_at is not None
-        if self.is_new and left_at is not None:
+        self.resumes = not self.is_new or last is not None
+        if self.is_new and last is not None:
             policy = LossPolicy(space.strict, fail_on_loss)
             try:
-                report_missed(space.history, parent, self.name, left_at, self.info.id, IN_SPARK, policy)
+                report_missed(space.history, parent, self.name, last, self.info.id, IN_SPARK, policy)
             except PbioError:
                 self._detach()  # Otherwise the next attempt would resume after these events.
                 raise

@@ -6,5 +6,7 @@ tasks     events -> tasks -> batches
 follower  from one offset of a stream to the next
 kept_types, unbound_offsets
           what an offset says that the columns mean
+former_code
+          the offsets of a stream that has had a modulator
 backlog   how far a stream is behind
 """

@@ -23,6 +23,7 @@ from pbio_spark.channels import (
     json_to_offset,
     offset_to_json,
 )
+from pbio_spark.channels.table.former_code import without_code
 from pbio_spark.channels.table.kept_types import (
     KeptTypes,
     bound_to_json,
@@ -100,7 +101,7 @@ class ChannelFollower(Follower):
             log = ChannelLog(self._root, self._options, self._versions, reader, code_type)
             name = self._options.subscriber
             try:
-                kept = read_types(log, stored or {}, self._request)
+                kept = read_types(log, without_code(log, dict(stored)) if stored else {}, self._request)
                 self._keep_types(log, kept)
                 if self._tracker is not None:
                     self._tracker.start(kept.to_meanings(log.space.formats))
@@ -200,6 +201,7 @@ class ChannelFollower(Follower):
 
     def latest_offset(self, start: Offset, limits: TriggerLimits) -> Offset:
         log, _, subscriber = self._open(start)
+        start = without_code(log, start)
         stored = json_to_offset(start, log.space.id)
         log.checked(max((stored.position, *stored.starts.values())))
         self._compare_meanings(start)
@@ -233,6 +235,8 @@ class ChannelFollower(Follower):
 
     def tasks(self, start: Offset, end: Offset, pushdown: Pushdown | None = None, parallelism: int = 0) -> list[Task]:
         log, planner, subscriber = self._open(start)
+        start = without_code(log, start)
+        end = without_code(log, end, start)
         stated = KeptTypes.of(end)
         kept = read_types(log, end, self._request) if planner.bound else stated
         has_other_names = any(self._fixed.get(name, key) != key for name, key in kept.reader_formats.items())

@@ -26,6 +26,7 @@ from pbio_spark.channels import (
     reinstate,
 )
 from pbio_spark.channels.presence.missed import LossPolicy
+from pbio_spark.channels.presence.returning import find_last_position
 from pbio_spark.channels.subscribe.early_start import check_start
 from pbio_spark.channels.table.backlog import StreamLag
 from pbio_spark.channels.versions import find_version
@@ -70,9 +71,7 @@ class ChannelLog(LogFollower):
         self._options = options
         state = self.space.history.snapshot()
         infos = [info.as_of(types.get(info.id)) for info in choose_channels(state.channels, options, root)]
-        if options.subscriber is not None:
-            policy = LossPolicy(options.strict, options.fail_on_data_loss)
-            reinstate(self.space.folder, self.space.history, {info.id for info in infos}, options.subscriber, policy)
+        self._left_at = self._reinstate(infos)
         if options.modulator is not None:
             (parent,), name, fail = infos, options.subscriber or reader, options.fail_on_data_loss
             formats = self.space.formats
@@ -93,18 +92,34 @@ class ChannelLog(LogFollower):
             LogFollower, *where, pattern=pattern, fail_on_loss=False, known=known, strict="silent"
         )
 
+    def _reinstate(self, infos: Sequence[ChannelInfo]) -> Position | None:
+        """Bring back an expired subscriber. Return how far its name has read a single channel, with any code."""
+        folder, history, options = self.space.folder, self.space.history, self._options
+        if options.subscriber is None:
+            return None
+        policy = LossPolicy(options.strict, options.fail_on_data_loss)
+        expired = reinstate(folder, history, {info.id for info in infos}, options.subscriber, policy)
+        if len(infos) != 1:
+            return None
+        return find_last_position(folder, history, infos[0].id, options.subscriber, expired)
+
     @cached_property
     def backlog(self) -> StreamLag:
         return StreamLag(self._follow_again())
 
     def first(self, default: Literal["earliest", "latest"], *, is_stream: bool = False) -> LogOffset:
         """Where reading begins, by the options."""
-        return (self.start_following if is_stream else self.start)(self._find_start(default))
+        first = (self.start_following if is_stream else self.start)(self._find_start(default))
+        if is_stream and self.eager is None and self._left_at is not None and self._left_at < first.position:
+            return self.start(self._left_at)  # The name has had a modulator.
+        return first
 
     def check_start(self) -> None:
         """Report a new stream whose modulator does not get the stored events that it asks for."""
         options, eager = self._options, self.eager
-        if eager is not None and not eager.resumes:
+        if eager is not None and not eager.resumes and self._left_at is not None:
+            eager.report_expired(self._left_at)
+        elif eager is not None and not eager.resumes:
             modulator, start = options_to_modulator(options), self._find_start("latest")
             check_start(self.space.folder, self.space.history, eager.info, eager.name, modulator, start, options.strict)
 

@@ -5,8 +5,10 @@ from __future__ import annotations
 import json
 import logging
 import os
+import re
 import subprocess
 import sys
+import time
 from typing import Any
 
 import pytest
@@ -17,6 +19,7 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import Channel, ChannelSpace, Modulator
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.record_json import record_to_json
+from tests.channels.clock import stamp_files
 from tests.channels.derive.replay import check
 from tests.conftest import ROOT
 from tests.spark.channels.query import Query
@@ -176,12 +179,57 @@ def test_a_modulator_stays_until_its_commit_is_finished(space, stocks):
     query = of(space, subscriber="desk", maxRecordsPerTrigger=1)
     submit(stocks, 1, 3, 4)
     assert len(query.batch()) == 1
-    with pytest.raises(PbioError, match=r"PBIO_BAD_OFFSET(?s:.*)without a limit"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_OFFSET(?s:.*)catch up") as caught:
         Query(space, query.offset, **AS_FILTER, subscriber="desk").batches()
+    start = re.search(r"startingOffsets=([\d.]+)", caught.value.hint)[1]
+    assert prices(Query(space, **AS_FILTER, startingOffsets=start)) == [3, 4]
     rest = of(space, query.offset, subscriber="desk")
     assert prices(rest) == [4]
     submit(stocks, 5)
     assert prices(Query(space, rest.offset, **AS_FILTER, subscriber="desk")) == [5]
+
+
+@pytest.mark.triggers
+def test_a_batch_that_ends_inside_a_commit_is_not_repeated_without_its_modulator(space, stocks):
+    query = of(space, subscriber="desk", maxRecordsPerTrigger=2)
+    submit(stocks, 5)
+    submit(stocks, 1, 3, 4)
+    with pytest.raises(PbioError, match="PBIO_BAD_OFFSET") as caught:
+        Query(space, query.offset, **AS_FILTER, subscriber="desk").tasks(query.end())
+    start = re.search(r"startingOffsets=([\d.]+)", caught.value.hint)[1]
+    assert prices(Query(space, **AS_FILTER, startingOffsets=start)) == [5, 3, 4]
+
+
+def test_a_name_whose_code_has_expired_skips_no_event(space, stocks, monkeypatch):
+    stocks.subscribe(name="archive", expire_after="100d")
+    query = of(space, subscriber="desk")
+    submit(stocks, 3)
+    assert prices(query) == [3]
+    query.planner.stop()
+    stamp_files(monkeypatch)
+    for later in [time.time_ns() + days * 86400 * 10**9 for days in (8, 17)]:
+        monkeypatch.setattr(time, "time_ns", lambda later=later: later)
+        space.vacuum(grace=0, linger=0)
+    submit(stocks, 4)
+    for _ in range(2):
+        with pytest.raises(PbioError, match="PBIO_EVENTS_GONE"):
+            of(space, subscriber="desk")
+    assert prices(Query(space, **AS_FILTER, subscriber="desk")) == [4]
+
+
+@pytest.mark.parametrize("is_idle_first", [False, True])
+def test_columns_keep_their_meaning_without_the_modulator(space, stocks, is_idle_first):
+    query, schema = of(space), source(space.root, channel="stocks").schema()
+    submit(stocks, 300)
+    assert prices(query) == [300]
+    if is_idle_first:
+        query = Query(space, query.offset, **AS_FILTER)
+        assert prices(query) == []
+    later = evolve(stocks.format, stocks.format.record, changes={"price": "price * 100"})
+    submit(space.evolve_channel("stocks", later), 5)
+    with pytest.raises(PbioError, match="PBIO_CANNOT_MERGE"):
+        Query(space, query.offset, **AS_FILTER).batches()
+    assert prices(Query(space, query.offset, schema, **AS_FILTER)) == [500]
 
 
 @pytest.mark.more

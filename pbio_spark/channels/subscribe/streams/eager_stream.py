@@ -85,12 +85,23 @@ class EagerStream:
         self.code_type = self.info.input or parent.format
         self.resumes = not self.is_new or last is not None
         if self.is_new and last is not None:
-            policy = LossPolicy(space.strict, fail_on_loss)
-            try:
-                report_missed(space.history, parent, self.name, last, self.info.id, IN_SPARK, policy)
-            except PbioError:
-                self._detach()  # Otherwise the next attempt would resume after these events.
-                raise
+            self._report_missed(last)
+
+    def report_expired(self, left_at: Position) -> None:
+        """Report the events since the position of code that has expired, for a stream that has no checkpoint."""
+        try:
+            self._report_missed(left_at)
+        except PbioError:  # The next attempt must find that position too.
+            subscribers.acknowledge(self._space.folder, self._parent.id, self.name, left_at)
+            raise
+
+    def _report_missed(self, start: Position) -> None:
+        policy = LossPolicy(self._space.strict, self._fail_on_loss)
+        try:
+            report_missed(self._space.history, self._parent, self.name, start, self.info.id, IN_SPARK, policy)
+        except PbioError:
+            self._detach()  # Otherwise the next attempt would resume after these events.
+            raise
 
     @property
     def parent_id(self) -> int:

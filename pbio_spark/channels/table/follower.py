@@ -101,7 +101,7 @@ class ChannelFollower(Follower):
             log = ChannelLog(self._root, self._options, self._versions, reader, code_type)
             name = self._options.subscriber
             try:
-                kept = read_types(log, without_code(log, dict(stored)) if stored else {}, self._request)
+                kept = read_types(log, without_code(log, stored) if stored else {}, self._request)
                 self._keep_types(log, kept)
                 if self._tracker is not None:
                     self._tracker.start(kept.to_meanings(log.space.formats))

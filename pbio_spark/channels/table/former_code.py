@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import replace
+from typing import Any
 
 import msgspec
 
@@ -14,7 +16,7 @@ from pbio_spark.channels.table.log import ChannelLog
 from pbio_spark.tables.base import Offset
 
 
-def without_code(log: ChannelLog, stored: Offset, batch_start: Offset | None = None) -> Offset:
+def without_code[T: Mapping[str, Any]](log: ChannelLog, stored: T, batch_start: Offset | None = None) -> T | Offset:
     """Move the offset of a modulator's events to their channel, in the version that the code saw. Others stay.
 
     Args:

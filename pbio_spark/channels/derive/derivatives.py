@@ -120,8 +120,9 @@ class Derivatives:
 
     def find_doubt(self, channel: int, state: State) -> Doubt | None:
         """The doubt of a channel, or of one that it is derived from."""
-        while channel not in self.doubted and (how := state.channels[channel].derivation):
-            channel = how.parent
+        # The state of a live source may lack the channels above.
+        while channel not in self.doubted and (info := state.channels.get(channel)) and info.derivation:
+            channel = info.derivation.parent
         return self.doubted.get(channel)
 
     def _list_doubted(self, state: State) -> dict[int, Doubt]:

@@ -10,6 +10,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 from fractions import Fraction
+from functools import cached_property
 from typing import override
 
 from ecode.syntax import tree as syntax
@@ -38,10 +39,6 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
         self._roundings = _list_roundings(text.body)
         self._cast_limits = set[Fraction]()
         """The constants that the cast of a decimal has been compared with."""
-        self._tests_sign = any(map(_is_sign_test, walk_syntax(text.body)))
-        products = (node for node in walk_syntax(text.body) if isinstance(node, syntax.Binary) and node.op == "*")
-        self._multiplied = {side.at for node in products for side in (node.left, node.right)}
-        """The offsets of factors."""
         self._comparisons: dict[int, Correction] = {}
         """The corrections of comparisons, by their offsets."""
         self._origins: dict[str, Sequence[Assignment] | syntax.Expression] = {}
@@ -50,6 +47,16 @@ class ConstantFlow(ScaleFollower, ProgramFlow[Amount]):
         self._checking = set[int]()
         """The offsets of the assignments that are being corrected."""
         self._is_in_round = False
+
+    @cached_property
+    def _tests_sign(self) -> bool:
+        return any(map(_is_sign_test, walk_syntax(self.text.body)))
+
+    @cached_property
+    def _multiplied(self) -> set[int]:
+        """The offsets of factors."""
+        products = (node for node in walk_syntax(self.text.body) if isinstance(node, syntax.Binary) and node.op == "*")
+        return {side.at for node in products for side in (node.left, node.right)}
 
     def _check_constants(self, node: Assignment, wanted: Amount, path: Path | None = None) -> None:
         """Note an assignment of constants that count as the stored numbers of a decimal."""

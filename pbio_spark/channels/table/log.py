@@ -93,13 +93,16 @@ class ChannelLog(LogFollower):
         )
 
     def _reinstate(self, infos: Sequence[ChannelInfo]) -> Position | None:
-        """Bring back an expired subscriber. Return how far its name has read a single channel, with any code."""
+        """Bring back an expired subscriber. Return how far its name has read a single channel, with any code.
+
+        With a modulator, only expired code needs that: `EagerStream` finds the positions of other code.
+        """
         folder, history, options = self.space.folder, self.space.history, self._options
         if options.subscriber is None:
             return None
         policy = LossPolicy(options.strict, options.fail_on_data_loss)
         expired = reinstate(folder, history, {info.id for info in infos}, options.subscriber, policy)
-        if len(infos) != 1:
+        if len(infos) != 1 or (options.modulator is not None and not expired):
             return None
         return find_last_position(folder, history, infos[0].id, options.subscriber, expired)
 
@@ -117,9 +120,11 @@ class ChannelLog(LogFollower):
     def check_start(self) -> None:
         """Report a new stream whose modulator does not get the stored events that it asks for."""
         options, eager = self._options, self.eager
-        if eager is not None and not eager.resumes and self._left_at is not None:
+        if eager is None or eager.resumes:
+            return
+        if self._left_at is not None:
             eager.report_expired(self._left_at)
-        elif eager is not None and not eager.resumes:
+        else:
             modulator, start = options_to_modulator(options), self._find_start("latest")
             check_start(self.space.folder, self.space.history, eager.info, eager.name, modulator, start, options.strict)
 

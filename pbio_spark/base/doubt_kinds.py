@@ -23,6 +23,7 @@ class DoubtSubject(Enum):
     READING = "Reading versions"
     STEPS = "Steps and code"
     STREAMS = "Sinks of streams"
+    FOLDERS = "Folders"
     ARRIVALS = "Files that arrive in a stream"
     C_LOGS = "C headers and logs"
     CHANNELS = "Channels"
@@ -104,6 +105,14 @@ class DoubtKind(Enum):
         "PBIO_OTHER_BATCH",
         "A repeated batch has more rows than when the sink wrote it.",
         "Run it with the query that wrote it, or give `failOnDataLoss=false`.",
+    )
+
+    # Folders
+    UNREAD_SUBFOLDER = DoubtRow(
+        DoubtSubject.FOLDERS,
+        "PBIO_LEFT_OUT",
+        "A subfolder that is not called `k=v` has files that the read would take.",
+        "Give `recursiveFileLookup` as true or false, or choose the files with a glob.",
     )
 
     # Files that arrive in a stream

@@ -113,5 +113,6 @@ RELAY_PROGRESS = StoredFormat("progress of a Kafka relay", 1, "PBIO_BAD_OFFSET")
 """Version 1 is plain text, a position and the ID of a topic; any later one must be a JSON object."""
 WRITE = StoredFormat("record of an unfinished write", 1, "PBIO_BAD_LOG")
 RECEIPT = StoredFormat("receipt of a batch", 1, "PBIO_BAD_LOG")
+REPLACED = StoredFormat("note of replaced files", 1, "PBIO_BAD_LOG")
 ORIGIN = StoredFormat("origin of a copy", 1, "PBIO_BAD_INDEX")
 """It is a comment in a data file, which only writers read."""

@@ -273,11 +273,12 @@ class Options:
         "found.",
     )
     path_glob_filter: str | None = option(values.glob, None, *READS, doc="Read only files whose names match this glob.")
-    recursive_file_lookup: bool = option(
+    recursive_file_lookup: bool | None = option(
         values.boolean,
-        False,
+        None,
         *READS,
-        doc="Read files in all folders below the paths; `k=v` folders then make no columns.",
+        doc="Whether to read files in all folders below the paths; `k=v` folders then make no columns. Without this "
+        "option, another subfolder with files that the read would take is a doubt.",
     )
     base_path: str | None = option(
         values.text,
@@ -335,8 +336,7 @@ class Options:
         256 << 20,
         *READS,
         doc="How many bytes of files without index or sidecar the driver may walk when it plans a query, smallest "
-        "files first. Files beyond this limit are not split, and only the formats at their start are known; "
-        "columns that first appear later are left out, with a warning.",
+        "files first. Files beyond this limit are not split. No column is lost by it.",
     )
     skip_blocks: bool = option(
         values.boolean,
@@ -668,9 +668,9 @@ class Options:
     )
     checksums: bool = option(
         values.boolean,
-        False,
+        True,
         *WRITES,
-        doc="Whether the small file next to each file has checksums, which batch reads and `pbio verify` compare.",
+        doc="Whether written files get checksums, which batches, streams and `pbio verify` compare.",
     )
     write_format: str | Record | None = option(
         values.written_format,

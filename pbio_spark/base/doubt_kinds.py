@@ -3,9 +3,9 @@
 A kind is one situation that a user can recognise. The call that finds it chooses the kind, and adds the words that name
 the column and the versions. The manual's list of doubts is generated from the sentences here.
 
->>> row = DoubtKind.LATE_FILE.value
+>>> row = DoubtKind.COMMENT_SWALLOWS_MEMBER.value
 >>> row.code, row.remedy
-('PBIO_LEFT_OUT', 'Give `maxFileAge`.')
+('PBIO_DOUBTFUL_LAYOUT', 'Correct the header.')
 
 A doubt is a suspicion that a right job can also raise, so `strict=false` makes a warning of it. Where a value would be
 wrong, or a job has not said what it means, raise a `PbioError` instead: no switch turns that off.
@@ -119,8 +119,10 @@ class DoubtKind(Enum):
     READ_AGAIN = DoubtRow(
         DoubtSubject.ARRIVALS,
         "PBIO_READ_AGAIN",
-        "A batch would deliver records again, as from a copied or rewritten file.",
-        "Remove the copy, have the file sent again whole, or give `acceptDoubts=repeats`.",
+        "A batch would deliver records again: from a copied or rewritten file, from one that an overwrite has put in "
+        "the place of read files, or from one that is as old as files that the stream has forgotten.",
+        "Remove the copy, have the file sent again whole, renew the checkpoint and the table, or give "
+        "`acceptDoubts=repeats`.",
     )
     ROWS_GONE = DoubtRow(
         DoubtSubject.ARRIVALS,
@@ -128,12 +130,6 @@ class DoubtKind(Enum):
         "A file was removed, replaced or cut while the stream was waiting for its rest, or had planned a batch with "
         "it.",
         "Have the file sent again whole, or give `acceptDoubts=vanished`.",
-    )
-    LATE_FILE = DoubtRow(
-        DoubtSubject.ARRIVALS,
-        "PBIO_LEFT_OUT",
-        "An unread file is left out, since it is older than the default of `maxFileAge`.",
-        "Give `maxFileAge`.",
     )
     DAMAGED_REST = DoubtRow(
         DoubtSubject.ARRIVALS,

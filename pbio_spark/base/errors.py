@@ -129,7 +129,7 @@ CODES: dict[str, str] = {
     "PBIO_CHANNEL_SPACE": "The folder is a channel space: read and write its channels.",
     "PBIO_CHECKSUM": "The bytes of a file do not match its checksum.",
     "PBIO_FILE_CHANGED": "A file was replaced or rewritten while a query reads it, so its rows would be mixed.",
-    "PBIO_LEFT_OUT": "A stream leaves out unread files because they are older than the default of `maxFileAge`.",
+    "PBIO_LEFT_OUT": "A read would leave out a subfolder. As a warning, it names files older than `maxFileAge`.",
     "PBIO_NAME_COLLISION": "Two columns have the same name, or names that differ only in case.",
     "PBIO_NEW_COLUMNS": "A running stream with `pbio.schemaLocation` needs more columns; a new `load()` has them.",
     "PBIO_NEW_FORMAT": "A stream meets a new format, and `onNewFormat` is `fail`.",

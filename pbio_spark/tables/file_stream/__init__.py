@@ -14,8 +14,11 @@ matching        files that were read <-> existing files
 likeness        which records a file shares with a read one
 kinship         the outcome for a file that matching has not found
 arrivals        the files that wait, or repeat records; `arrival_doubts` reports them
+moved_records   the last records of a read file at other places
+overwrite_notes what an overwrite has replaced, as its writer notes it
+overwrites      the files that have replaced read ones, by these notes
 held_records    the files whose last record is held back
-forgotten       the vanished files that offsets no longer remember
+forgotten       the vanished files that are not expected back
 archives        a log that is being compressed beside its original
 queue           whose turn it is, under a limit
 advance         how far one file can be read now

@@ -5,7 +5,8 @@ from __future__ import annotations
 import logging
 from collections.abc import Mapping, Sequence
 
-from ecode.support.remedies import Remedy
+from ecode.support.remedies import Remedies, Remedy
+from pbio_spark.base.checkpoint_hints import RENEW_TOGETHER
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.tables.file_stream.comparer import Comparer
@@ -22,6 +23,7 @@ _LEAVE_OUT = Remedy("if it is a copy, remove it, or leave it out with {pathGlobF
 _LEAVE_OUT_OTHER = Remedy("if that other file is its earlier state, remove that, or leave it out with {pathGlobFilter}")
 _IF_MEANT = "if its records are new or may come twice"
 _SEND_WHOLE = "if its upload was cut or it is an older backup, have it sent again whole"
+_PUT_BACK = "put its earlier state back, under any name"
 _KEEP_APART = "if it was rewritten, move it away and read it in a batch, and have its sender only append to its logs"
 
 log = logging.getLogger("pbio_spark.source")
@@ -36,6 +38,28 @@ def report_repeats(repeating: Mapping[str, Kin], options: Options) -> None:
         more = f". The like holds for {name_some(others)}" if others else ""
         doubt = Doubt(DoubtKind.READ_AGAIN, _describe(repeating[path]) + more, hint, outcome="Such records come twice")
         report_unless_accepted(doubt, "repeats", _IF_MEANT, options, path)
+
+
+def report_unknown(paths: Sequence[str], options: Options, reported: set[Doubt]) -> None:
+    """Report the unknown files that are as old as files of which the stream has no trace left."""
+    if paths:
+        reason = f"the stream has forgotten files of this age, so it may have read these already: {name_some(paths)}"
+        hint = Remedies(
+            "remove those that it has read",
+            Remedy("give {maxFileAge}=7d to leave old files out, or {maxFileAge}=36500d to read them"),
+            by="; or ",
+        )
+        doubt = Doubt(DoubtKind.READ_AGAIN, reason, hint, outcome="They are read")
+        report_unless_accepted(doubt, "repeats", _IF_MEANT, options, paths[0], reported)
+
+
+def report_replacing(paths: Sequence[str], options: Options, reported: set[Doubt]) -> None:
+    """Report the unread files that an overwrite has put in the place of read ones."""
+    if paths:
+        reason = f"an overwrite has replaced files that the stream has read, by {name_some(paths)}"
+        hint = f"to get each row of the folder once, {RENEW_TOGETHER}"
+        doubt = Doubt(DoubtKind.READ_AGAIN, reason, hint, outcome="The rows that it has kept come twice")
+        report_unless_accepted(doubt, "repeats", "if its rows are new or may come twice", options, paths[0], reported)
 
 
 def _choose_hint(kin: Kin) -> str:
@@ -93,10 +117,11 @@ def report_planned(end: Progress, batch: Sequence[FileProgress], options: Option
 def report_overwritten(stat: FileStat, file: FileProgress, comparer: Comparer, options: Options) -> None:
     """Report a file that has lost the rows of a planned batch. Only a later offset can tell that they are unread."""
     whole = comparer.walk_whole(stat)
+    reason, hint = "the file was overwritten before a planned batch had read it", _PUT_BACK
     if whole is not None and has_beginning(whole, ReadFile(file, Original.VANISHED), comparer):
         reason = f"the file has only {whole.to.ordinal} of the {file.to.ordinal} records that a planned batch ends with"
-        _report_lost(Doubt(DoubtKind.ROWS_GONE, reason, _SEND_WHOLE), stat.path, options)
-    log.warning("%s was overwritten before it had been read; reading it as it is now", file.path)
+        hint = _SEND_WHOLE
+    _report_lost(Doubt(DoubtKind.ROWS_GONE, reason, hint), stat.path, options)
 
 
 def _report_lost(doubt: Doubt, path: str, options: Options) -> None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import logging
 import re
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
@@ -81,7 +81,7 @@ class FileArrivals:
             if (file := matched.taken_back.pop(stat.path, None)) is not None:
                 self._review(stat, file)
         prefer_longer(matched, stats, self._comparer)
-        for stat in stats if start.forgotten[1] else ():
+        for stat in stats if start.forgotten[1] or start.recalled[0] else ():
             if stat.path not in matched.origins and sources.recall().is_tied(stat):
                 self._resume_forgotten(stat)
 
@@ -97,9 +97,9 @@ class FileArrivals:
             return True
         return any(abs(waiter.since - self._before[key].since) >= NOTED for key, waiter in self._waiting.items())
 
-    def add_to(self, after: Progress) -> Progress:
-        """The next offset with the decisions of this look."""
-        waiting, repeating = tuple(self._waiting.values()), tuple(map(key_of, self._repeating))
+    def add_to(self, after: Progress, doubted: Iterable[str]) -> Progress:
+        """The next offset with the decisions of this look, and the paths of further files that may repeat records."""
+        waiting, repeating = tuple(self._waiting.values()), tuple(map(key_of, sorted({*self._repeating, *doubted})))
         return replace(after, waiting=waiting, repeating=repeating, lost=tuple(self._lost), held=self.held.now)
 
     def is_behind(self, stat: FileStat) -> bool:
@@ -186,7 +186,8 @@ class FileArrivals:
         """Decide about a file that has the records before the last batch, but not all of that batch."""
         assert file.start is not None
         read, whole = ReadFile(file, Original.VANISHED), self._comparer.walk_whole(stat)
-        overlap = Overlap.BEGINNING if whole is None else find_overlap(stat, whole, read, self._comparer)
+        others = (other for other in self._matched.gone if other.key == file.key)
+        overlap = Overlap.BEGINNING if whole is None else find_overlap(stat, whole, read, self._comparer, others)
         found, before = overlap, self._before.get(stat.key)
         is_waiting = overlap is Overlap.BEGINNING and (
             whole is None or _find_since(before, whole.to.digest) is not None
@@ -196,7 +197,7 @@ class FileArrivals:
         if not (is_waiting or has_restarted) and file.start.ordinal >= (1 if overlap is Overlap.PART else TELLING):
             overlap = Overlap.EARLIER
         if overlap is Overlap.NONE:
-            log.warning("%s has been truncated or overwritten; reading continues at byte 0", stat.path)
+            log.info("%s has been truncated or overwritten; reading continues at byte 0", stat.path)
         if whole is None or (outcome := decide(read.original, Tie.PLACE, overlap)) is not FileOutcome.RESUMES:
             del self._matched.origins[stat.path]
             self._matched.gone.append(replace(file, has_more=False))

@@ -25,11 +25,11 @@ from pbio_spark.engine.reading.walking.chunks import Chunk
 from pbio_spark.formats import Format
 from pbio_spark.tables.file_stream.samples import (
     is_power,
+    kept_to_samples,
     list_all,
     list_kept,
     sample_of,
     samples_to_text,
-    text_to_samples,
 )
 from pbio_spark.tables.files.chunking import chunker_of
 from pbio_spark.tables.files.listing import ListedFile
@@ -72,7 +72,7 @@ class Mark(msgspec.Struct, frozen=True, array_like=True):
     samples: Annotated[str, msgspec.Meta(pattern="^([0-9a-f]{4}){0,16}$")] = ""
 
     def to_samples(self) -> dict[int, str]:
-        return text_to_samples(self.samples, list_kept(self.ordinal))
+        return kept_to_samples(self.samples, self.ordinal)
 
     @property
     def is_sha256(self) -> bool:

@@ -18,7 +18,7 @@ from typing import Any
 from cachetools import FIFOCache
 
 from ecode.support.remedies import Remedies, Remedy, recall_hint
-from pbio_spark.base.doubts import resolve_strict
+from pbio_spark.base.doubts import Doubt, resolve_strict
 from pbio_spark.base.errors import PbioError, StillOpenError
 from pbio_spark.engine.reading.planner import InputSummary
 from pbio_spark.engine.reading.planning.own_transforms import list_linked_names
@@ -28,7 +28,12 @@ from pbio_spark.formats.history import are_one_history
 from pbio_spark.tables.base import PARTITION_BYTES, Errand
 from pbio_spark.tables.file_stream.advance import ABANDONED, Advance, formats_before
 from pbio_spark.tables.file_stream.archives import ArchiveWatch, is_unfinished
-from pbio_spark.tables.file_stream.arrival_doubts import report_overwritten, report_planned
+from pbio_spark.tables.file_stream.arrival_doubts import (
+    report_overwritten,
+    report_planned,
+    report_replacing,
+    report_unknown,
+)
 from pbio_spark.tables.file_stream.arrivals import FileArrivals, Sources, restore_starts
 from pbio_spark.tables.file_stream.backlog import FileBacklog
 from pbio_spark.tables.file_stream.comparer import Comparer
@@ -38,6 +43,7 @@ from pbio_spark.tables.file_stream.forgotten import ForgottenFiles, mark_as_gone
 from pbio_spark.tables.file_stream.indexed import IndexedFiles
 from pbio_spark.tables.file_stream.matching import Matched, match
 from pbio_spark.tables.file_stream.omissions import DAMAGE_HINT, Omissions, name_some
+from pbio_spark.tables.file_stream.overwrites import OverwriteWatch
 from pbio_spark.tables.file_stream.progress import NOWHERE, SHOWN, FileProgress, Progress, read_to
 from pbio_spark.tables.file_stream.queue import FileQueue
 from pbio_spark.tables.file_stream.stat import FileStat, await_transfer, key_of, open_unchanged, stat_files
@@ -72,6 +78,7 @@ class _Survey:
         waiting: the files with bytes after their marks, in the order of their turns.
         backlog: those of them that can be walked at once.
         arrivals: decides about the files that matching has not found.
+        replacing: the paths of the files that overwrites have put in the place of read ones.
         began: the monotonic time of the check.
     """
 
@@ -82,6 +89,7 @@ class _Survey:
     waiting: Sequence[FileWalk]
     backlog: FileBacklog
     arrivals: FileArrivals
+    replacing: Sequence[str]
     began: float
 
 
@@ -98,6 +106,8 @@ class FileFollower:
         begins_whole = compares_all or resolve_strict(options.strict)
         self._comparer = Comparer(self._formats_of, self._indexed.find, begins_whole=begins_whole)
         self._forgotten = ForgottenFiles(options.schema_location, self._comparer)
+        self._overwrites = OverwriteWatch(self._comparer)
+        self._reported: set[Doubt] = set()
         self._moves: Sequence[tuple[str, str]] = ()
         self._expected: set[str] = set()
         """The digests of the read files for whose records other files wait."""
@@ -159,6 +169,8 @@ class FileFollower:
         stats, matched = survey.stats, survey.matched
         taken = self._take(survey, max_files, max_bytes)
         survey.arrivals.report()
+        unknown = self._select_unknown(survey, taken)
+        report_unknown(unknown, self._options, self._reported)
         self._omissions.report_rests(stats)
         self._structs.check_batch(stats, taken)
         gone = {(file.key, file.to.digest) for file in matched.gone}
@@ -173,7 +185,8 @@ class FileFollower:
         lost = any(file.has_more for file in matched.gone)
         if not (taken or lost or left or is_changed or any(self._is_news(*pair) for pair in pairs)):
             return start
-        after = survey.arrivals.add_to(self._next(survey, taken))
+        doubted = taken.keys() & {*unknown, *survey.replacing}
+        after = survey.arrivals.add_to(self._next(survey, taken), doubted)
         self.read_again += len(after.repeating)
         return after
 
@@ -186,10 +199,13 @@ class FileFollower:
         headless, refusals = (set(), {}) if headers is None else (headers.waiting, headers.refusals)
         arrivals = self._open_arrivals(start, stats, matched)
         self._structs.check_files(start, stats, matched.origins)
+        replacing = self._overwrites.select_replacing(stats, matched, partial(self._forgotten.list_files, start))
+        report_replacing(replacing, self._options, self._reported)
         for file in (file for file in matched.gone if file.has_more):
             refuse_loss(replace(file, start=None), options=self._options)
             self.left_out[file.key] = "missingFiles"
-        self._report_returned(matched)
+        if self._options.ignore_missing_files:
+            self._report_returned(matched)
         is_being_archived = self._archives.look(stats)
         unread = [stat for stat in stats if stat.path not in matched.origins]
         held = {stat.key for stat in unread if is_being_archived(stat) or arrivals.is_still_waiting(stat)}
@@ -208,10 +224,18 @@ class FileFollower:
                 end = stat.file.size if self._fixed is None else self._fixed.get(stat.id or stat.path, 0)
                 waiting.append(self._walk_of(stat, origin, min(end, stat.file.size)))
         backlog = FileBacklog(self._select_unindexed(waiting, max_files, max_bytes))
-        return _Survey(start, start is not given, stats, matched, waiting, backlog, arrivals, began)
+        return _Survey(start, start is not given, stats, matched, waiting, backlog, arrivals, replacing, began)
+
+    def _select_unknown(self, survey: _Survey, taken: Mapping[str, Advance]) -> list[str]:
+        """The paths of the new files of a batch that the stream may have read and forgotten without a trace."""
+        if self._options.max_file_age is not None:
+            return []
+        with_rows = {path for path, step in taken.items() if step.to.ordinal} - survey.matched.origins.keys()
+        new = [walk.stat for walk in survey.waiting if walk.stat.path in with_rows]
+        return [stat.path for stat in self._forgotten.select_beyond_horizon(survey.start, new)]
 
     def _open_arrivals(self, start: Progress, stats: Sequence[FileStat], matched: Matched) -> FileArrivals:
-        forgotten = partial(self._forgotten.recall, start.forgotten, self._moves)
+        forgotten = partial(self._forgotten.recall, start, self._moves)
         sources = Sources(self._comparer, self._indexed, forgotten, self._is_missed, self._moves)
         return FileArrivals(start, stats, matched, sources, self._options, are_all_listed=not self.folders.absent)
 
@@ -260,7 +284,7 @@ class FileFollower:
         return replace(start, files=(*kept, *(replace(file, has_more=False) for file in begun)))
 
     def _report_returned(self, matched: Matched) -> None:
-        """A task may have missed a file that planning had found, and no offset tells."""
+        """With `ignoreMissingFiles`, a task may have missed a file that planning had found, and no offset tells."""
         returned = ((path, origin) for path, origin in matched.origins.items() if origin.is_gone)
         if paths := [path for path, origin in returned if origin.to.digest not in self._expected]:
             log.warning("files have returned, and their earlier records count as read: %s", name_some(paths))
@@ -328,8 +352,8 @@ class FileFollower:
     def places(self, end: Progress, *, is_latest: bool) -> list[tuple[FileProgress, FileStat]]:
         """The current places of the rows of the batch that ends with an offset.
 
-        A file that was overwritten before a batch read it is left out, and later read as it is now, as if it had been
-        overwritten before the stream first saw it.
+        A file that was overwritten before a batch read it is a doubt. If the job goes on, the file is left out, and
+        later read as it is now.
 
         Args:
             is_latest: whether `latest` has just planned it.
@@ -486,8 +510,8 @@ class FileFollower:
         self._new, self._stats = new, {stat.path: stat for stat in stats if stat.path in taken}
         self._were_found = {}
         after = Progress(names, formats, watermark, (*files, *gone), late=tuple(sorted(self._omissions.keys)))
-        listed = self._forgotten.add(start.forgotten, [*forgotten, *map(mark_as_returned, survey.arrivals.resumed)])
-        return replace(after, roots=self.folders.keep_roots(start.roots), forgotten=listed)
+        after = self._forgotten.add(start, after, [*forgotten, *map(mark_as_returned, survey.arrivals.resumed)])
+        return replace(after, roots=self.folders.keep_roots(start.roots))
 
     def _is_news(self, origin: FileProgress, stat: FileStat) -> bool:
         """Whether the next offset must record the identity of a file of which nothing is read, in case it returns.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
 
 from pbio_spark.tables.file_stream.advance import Advance
 from pbio_spark.tables.file_stream.comparer import Comparer
@@ -84,11 +85,11 @@ class Kinship:
         placed = [read for read, tie in gone if tie is Tie.PLACE]
         latest = max(placed or (read for read, _ in gone), key=_order_by_time, default=None)
         earlier = {id(read) for read in placed if is_superseded or read is not latest}
+        others = [read.progress for read, _ in tied]
+        overlap_with = partial(find_overlap, stat, whole, comparer=self._comparer, others=others)
         tied = [pair for pair in tied if id(pair[0]) not in earlier or pair[0].progress.to.ordinal <= whole.to.ordinal]
         kin = [
-            self._judge(
-                whole, read, tie, find_overlap(stat, whole, read, self._comparer), is_last=id(read) not in earlier
-            )
+            self._judge(whole, read, tie, overlap_with(read), is_last=id(read) not in earlier)
             for read, tie in tied
             if agrees(whole, read.progress) or read is latest or tie is Tie.UPLOAD
         ]

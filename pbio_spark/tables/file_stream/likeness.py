@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass
+from functools import partial
 
 from pbio_spark.tables.file_stream.advance import Advance
 from pbio_spark.tables.file_stream.comparer import Comparer
+from pbio_spark.tables.file_stream.moved_records import has_moved_records
 from pbio_spark.tables.file_stream.outcomes import Original, Overlap
 from pbio_spark.tables.file_stream.progress import FileProgress
-from pbio_spark.tables.file_stream.samples import EARLY, Samples, last_power, samples_agree
+from pbio_spark.tables.file_stream.samples import EARLY, Samples, is_power, last_power, samples_agree
 from pbio_spark.tables.file_stream.stat import FileStat
 
 TELLING = 4
@@ -46,14 +49,19 @@ def has_beginning(whole: Advance, read: ReadFile, comparer: Comparer) -> bool:
     file, count = read.progress, whole.to.ordinal
     if count >= file.to.ordinal or not agrees(whole, file):
         return False
-    has_samples = EARLY[0] in file.to.to_samples()
-    if read.stat is not None and (count < COMPARED or not has_samples):
+    if read.stat is not None and (count < COMPARED or EARLY[0] not in file.to.to_samples()):
         return comparer.is_same(read.stat, file, whole.to, whole=True)
-    return has_samples
+    return True
 
 
-def find_overlap(stat: FileStat, whole: Advance, read: ReadFile, comparer: Comparer) -> Overlap:
-    """What a file, of which `whole` has all records, shares with one that it is tied to."""
+def find_overlap(
+    stat: FileStat, whole: Advance, read: ReadFile, comparer: Comparer, others: Iterable[FileProgress] = ()
+) -> Overlap:
+    """What a file, of which `whole` has all records, shares with one that it is tied to.
+
+    Args:
+        others: further read files, which may show how many records each log of this sender begins with.
+    """
     file, is_alike = read.progress, whole.head == read.progress.head
     if agrees(whole, file) and file.to.offset <= whole.to.offset and comparer.is_same(stat, file, file.to, whole=True):
         return Overlap.ALL
@@ -62,12 +70,31 @@ def find_overlap(stat: FileStat, whole: Advance, read: ReadFile, comparer: Compa
     kept, own, count = file.to.to_samples(), whole.samples, file.to.ordinal
     if missing := [place for place in kept if place not in own and place <= whole.to.ordinal]:
         own = {**own, **comparer.read_samples(stat, missing)}
-    is_part = is_rewritten(kept, count, own, has_same_head=is_alike, has_same_count=whole.to.ordinal == count)
-    return Overlap.PART if is_part else Overlap.NONE
+    rewritten = partial(
+        is_rewritten, kept, count, own, has_same_head=is_alike, has_same_count=whole.to.ordinal == count
+    )
+    if rewritten() and rewritten(boot=_count_boot_records(file, others)):
+        return Overlap.PART
+    has_moved = read.stat is None and not is_alike and count >= TELLING and has_moved_records(stat, kept, count)
+    return Overlap.PART if has_moved else Overlap.NONE
 
 
-def is_rewritten(kept: Samples, count: int, own: Samples, *, has_same_head: bool, has_same_count: bool) -> bool:
+def _count_boot_records(file: FileProgress, others: Iterable[FileProgress]) -> int:
+    """The last power of two up to which another log is known to be the same, if it differs at the next one."""
+    kept, boot = file.to.to_samples(), 0
+    for other in (other.to.to_samples() for other in others if other.head == file.head):
+        first_other = min((place for place in kept if other.get(place, kept[place]) != kept[place]), default=0)
+        boot = max(boot, first_other // 2 * is_power(first_other))
+    return boot
+
+
+def is_rewritten(
+    kept: Samples, count: int, own: Samples, *, has_same_head: bool, has_same_count: bool, boot: int = 0
+) -> bool:
     """Whether a file with its own samples has more of `count` records than a new log of the same sender would.
+
+    Args:
+        boot: with how many equal records the logs of that sender are known to begin.
 
     >>> kept, flags = {2: "b", 4: "d", 8: "h", 9: "i"}, {"has_same_head": True, "has_same_count": True}
     >>> [is_rewritten(kept, 10, kept | other, **flags) for other in ({}, {2: "x"}, {8: "x", 9: "y"})]
@@ -80,4 +107,4 @@ def is_rewritten(kept: Samples, count: int, own: Samples, *, has_same_head: bool
     is_most = shared >= min(max(count - 1, 2), max(power, MAJORITY), max(power // 2, QUARTER), LONG_BEGINNING)
     # A ring buffer that has wrapped around keeps only records in its middle.
     has_middle = any(place > max(first_other, MAJORITY) for place in agreeing)
-    return is_most or {count - 2, count - 1} <= agreeing or (has_same_count and has_middle)
+    return (is_most and shared > boot) or {count - 2, count - 1} <= agreeing or (has_same_count and has_middle)

@@ -19,7 +19,7 @@ import msgspec
 from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.tables.file_stream.digest import DIGITS, HEAD_DIGITS, Mark, read_marks
 from pbio_spark.tables.file_stream.folders import Folders
-from pbio_spark.tables.file_stream.progress import FileProgress, Progress, parsing
+from pbio_spark.tables.file_stream.progress import WEEK, FileProgress, Progress, parsing
 from pbio_spark.tables.file_stream.stat import FileStat, key_of, open_unchanged
 
 _HASHED = 4096
@@ -77,7 +77,7 @@ def migrate(offset: Mapping[str, Any], before: Mapping[str, Any], folders: Folde
         copies = {path for path, file in offset["files"].items() if file == before.get("files", {}).get(path)}
     entries = {key_of(path): _entry(path, file, is_read=path not in copies) for path, file in stored.files.items()}
     files = {key: entry.file for key, entry in entries.items()}
-    progress = Progress(stored.names, (), stored.watermark, tuple(files.values()))
+    progress = Progress(stored.names, (), stored.watermark, tuple(files.values()), horizon=stored.watermark - WEEK)
     formats: set[bytes] = set()
     stats = folders.look(progress)
     for path in folders.absent:  # all its files would count as new when it returns

@@ -14,21 +14,14 @@ from collections.abc import Collection, Sequence
 from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, report_doubt
-from pbio_spark.base.errors import PbioError
 from pbio_spark.tables.file_stream.advance import ABANDONED, Advance
-from pbio_spark.tables.file_stream.progress import NOWHERE, Progress
+from pbio_spark.tables.file_stream.progress import Progress
 from pbio_spark.tables.file_stream.stat import FileStat
-from pbio_spark.tables.file_stream.walks import FileWalk
-from pbio_spark.tables.options.options import Options, Unstated
-from pbio_spark.tables.query.schema import is_wanted
+from pbio_spark.tables.options.options import Options
 
 NAMED = 20
 """The most files that a warning names."""
 
-_LATE_HINT = Remedy(
-    "give {maxFileAge}=36500d to read them, but a file that was read, removed and forgotten would then come "
-    "twice; or give {maxFileAge}=7d to leave them out"
-)
 DAMAGE_HINT = Remedies(
     "have the file sent again to the same path",
     Remedy("give {ignoreCorruptFiles}=true to go on without the rest of it"),
@@ -48,8 +41,6 @@ class Omissions:
     def __init__(self, options: Options) -> None:
         self._options = options
         self.late: set[str] = set()
-        self._has_records: dict[str, bool] = {}
-        """By the stamp of a late file, whether the stream would read anything of it."""
         self._rests: dict[str, tuple[Doubt, float]] = {}
         """By the stamp of a file, the doubt about what follows its readable part, and the time from which it counts."""
         self._reported: dict[str, set[Doubt]] = {}
@@ -61,26 +52,15 @@ class Omissions:
         return self.late | self._reported.keys()
 
     def report_late(self, start: Progress, unread: Sequence[FileStat]) -> None:
-        """Find the files that are too old to be read. A warning names each once, also across restarts."""
+        """Find the files that are older than a given `maxFileAge`. A warning names each once, also across restarts."""
         age = self._options.max_file_age
-        is_default = isinstance(age, Unstated)
-        if is_default and self._options.schema_location:
-            age = math.inf
-        oldest = min(start.watermark, time.time()) - age
+        oldest = -math.inf if age is None else min(start.watermark, time.time()) - age
         late = [stat for stat in unread if stat.file.modified < oldest]
         named = {*start.late, *self.late}
         self.late = {stat.key for stat in late}
-        if is_default:
-            late = self._select_with_records(late)
-        if not late:
-            return
-        new = [stat for stat in late if stat.key not in named]
-        reason = f"files older than maxFileAge are left out: {name_some([stat.path for stat in new or late])}"
-        if is_default:
-            doubt = Doubt(DoubtKind.LATE_FILE, reason, _LATE_HINT)
-            report_doubt(doubt, self._options.strict, reported=None if new else {doubt})
-        elif new:
-            log.warning("%s. Raise it to read them", reason, extra={"code": "PBIO_LEFT_OUT"})
+        if new := [stat.path for stat in late if stat.key not in named]:
+            message = "files older than maxFileAge are left out: %s. Raise it to read them"
+            log.warning(message, name_some(new), extra={"code": "PBIO_LEFT_OUT"})
 
     def note_rest(self, stat: FileStat, step: Advance) -> None:
         """Note why a walk has ended before the end of its file."""
@@ -110,30 +90,6 @@ class Omissions:
             if time.time() >= due:
                 reported = self._reported[stat.key] = earlier.get(stat.key, set())
                 report_doubt(doubt, self._options.strict, place=stat.path, reported=reported)
-
-    def _select_with_records(self, stats: Sequence[FileStat]) -> list[FileStat]:
-        """No offset remembers a file without a whole record, so each of them becomes late in time."""
-        known = self._has_records
-        self._has_records = {
-            stat.stamp: known[stat.stamp] if stat.stamp in known else self._may_have_records(stat) for stat in stats
-        }
-        return [stat for stat in stats if self._has_records[stat.stamp]]
-
-    def _may_have_records(self, stat: FileStat) -> bool:
-        walk = FileWalk(stat, NOWHERE, stat.file.size, "", {}, self._options.format_name)
-        try:
-            for max_bytes in (1, None):  # The first record mostly decides.
-                step = walk.run(max_bytes)
-                assert step is not None
-                has_unknown_formats = step.to.ordinal and not step.formats
-                if has_unknown_formats or any(is_wanted(form, self._options) for form in step.used):
-                    return True
-                self.note_rest(stat, step)
-        except FileNotFoundError:
-            return False
-        except PbioError:
-            return not self._options.ignore_corrupt_files
-        return False
 
 
 def name_some(paths: Sequence[str]) -> str:

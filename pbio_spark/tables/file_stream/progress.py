@@ -8,8 +8,8 @@
 reads from a file, `from` says where it starts. `docs/reference/streams.md` explains the consequences.
 
 `files` has the files that the batch reads, those that wait for something, and the last `SHOWN` others; the rest,
-including vanished files, is packed into about 75 bytes each. A file that was read is remembered while it exists; one
-that has vanished is forgotten after `maxFileAge`. `waiting` has the files that are held back.
+including vanished files, is packed into about 75 bytes each. A file that was read is remembered while it exists;
+`forgotten` says what becomes of one that has vanished. `waiting` has the files that are held back.
 """
 
 from __future__ import annotations
@@ -41,6 +41,10 @@ from pbio_spark.tables.file_stream.stat import key_of, short_id
 from pbio_spark.versioning.columns.restart import json_to_paths, paths_to_json
 
 SHOWN = 100
+WEEK = 7 * 86400
+"""By default, a vanished file is not forgotten before it is this much older than the watermark."""
+NEVER = -1.0
+"""The horizon of a stream that has a trace of all its files."""
 _IS_GONE, _IS_XXH3 = 1, 2
 """The flags of a packed file."""
 
@@ -136,6 +140,8 @@ class Progress:
         held: the files whose last record is held back, since it may be half written.
         roots: the last few paths that the stream has been given, today's first.
         forgotten: the name and the length of the list of forgotten files beside the stored schema.
+        recalled: the latest forgotten files that are in no such list, as `pack_files` gives them.
+        horizon: no file of which the stream has no trace was modified after this time.
         repeating, lost: the keys of the files of which the batch repeats records, and the paths of the waiting files
             that have gone before it. A run that repeats the batch reports them again.
     """
@@ -158,6 +164,8 @@ class Progress:
     repeating: tuple[str, ...] = ()
     lost: tuple[str, ...] = ()
     held: tuple[HeldRecord, ...] = ()
+    recalled: tuple[str, str] = ("", "")
+    horizon: float = NEVER
 
 
 class _File(msgspec.Struct, rename={"start": "from"}):
@@ -196,6 +204,8 @@ class _Stored(msgspec.Struct):
     repeating: tuple[str, ...] = ()
     lost: tuple[str, ...] = ()
     held: tuple[HeldRecord, ...] = ()
+    recalled: tuple[str, str] = ("", "")
+    horizon: float | None = None
 
 
 def progress_to_json(progress: Progress) -> dict[str, Any]:
@@ -218,6 +228,7 @@ def progress_to_json(progress: Progress) -> dict[str, Any]:
         "names": list(progress.names),
         "formats": [form.hex() for form in progress.formats],
         "watermark": progress.watermark,
+        "horizon": progress.horizon,
         "files": {str(file.path): _file_to_json(file) for file in shown},
     }
     packed = [file for file in progress.files if file.is_gone or file.path not in paths]
@@ -235,6 +246,8 @@ def progress_to_json(progress: Progress) -> dict[str, Any]:
         offset["columnTypes"] = list(progress.column_types)
     if progress.forgotten[1]:
         offset["forgotten"] = list(progress.forgotten)
+    if progress.recalled[0]:
+        offset["recalled"] = list(progress.recalled)
     lists = {"columns": list(map(list, progress.columns)), "late": [*progress.late], "renamed": [*progress.renamed]}
     lists |= {"waiting": list(map(_waiter_to_json, progress.waiting)), "roots": [*progress.roots]}
     lists |= {"repeating": [*progress.repeating], "lost": list(map(str, progress.lost))}
@@ -327,6 +340,8 @@ def progress_from_json(stored_json: Mapping[str, Any]) -> Progress:
             stored.repeating,
             stored.lost,
             stored.held,
+            stored.recalled,
+            stored.watermark - WEEK if stored.horizon is None else stored.horizon,
         )
 
 

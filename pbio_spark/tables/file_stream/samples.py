@@ -2,9 +2,9 @@
 
 A place is the number of a record, counted from 1. The first record has a longer digest of its own, the head.
 
->>> list_kept(5000)
-(2, 4, 16, 64, 256, 2048, 4096, 4998, 4999)
->>> text_to_samples(samples_to_text({2: "beef", 8: "f00d"}, list_kept(9)), list_kept(9))
+>>> list_kept(500)
+(2, 4, 8, 16, 32, 64, 128, 256, 498, 499)
+>>> kept_to_samples(samples_to_text({2: "beef", 8: "f00d"}, list_kept(9)), 9)
 {2: 'beef', 8: 'f00d'}
 """
 
@@ -20,6 +20,8 @@ Samples: TypeAlias = Mapping[int, str]
 """By its place, the digest of a record."""
 
 EARLY = (2, 4, 16, 64, 256)
+"""The places that are compared where reading a whole file would take too long."""
+POWERS = tuple(2 << exponent for exponent in range(12))
 """The places that tell a log from another one with the same first records."""
 WIDTH = 4
 """The digits of a sample."""
@@ -45,9 +47,9 @@ def last_power(count: int) -> int:
 
 
 @lru_cache(1 << 12)
-def list_kept(count: int) -> tuple[int, ...]:
+def list_kept(count: int, first: tuple[int, ...] = POWERS) -> tuple[int, ...]:
     """The places that an offset keeps of so many records. The last one is left out, since it may be a fixed trailer."""
-    places = {*EARLY, last_power(count) // 2, last_power(count), count - 2, count - 1}
+    places = {*first, last_power(count) // 2, last_power(count), count - 2, count - 1}
     return tuple(sorted(place for place in places if 2 <= place <= count))
 
 
@@ -60,6 +62,12 @@ def samples_to_text(samples: Samples, places: Sequence[int]) -> str:
     """The text is empty if no sample is known."""
     text = "".join([samples.get(place, _UNKNOWN) for place in places])
     return text if text.strip("0") else ""
+
+
+def kept_to_samples(text: str, count: int) -> dict[int, str]:
+    """The samples that an offset has of so many records. One of release 1.8.0 has only the `EARLY` first places."""
+    places = list_kept(count)
+    return text_to_samples(text, places if len(text) == WIDTH * len(places) else list_kept(count, EARLY))
 
 
 def text_to_samples(text: str, places: Sequence[int]) -> dict[int, str]:

@@ -493,14 +493,12 @@ class Options:
     max_bytes_per_trigger: int | None = option(
         values.size, None, Scope.STREAM, doc="Approximately how many bytes one micro-batch reads; at least one record."
     )
-    max_file_age: float = option(
+    max_file_age: float | None = option(
         values.age,
-        Unstated(604800.0),
+        None,
         Scope.STREAM,
         doc="A file that the stream has not read from is ignored while it is older than the newest one by more than "
-        "this time, and a file of that age that has disappeared is forgotten; by default, not before it has been gone "
-        "for three days. With `pbio.schemaLocation`, no file is ignored unless this option is given; otherwise, a file "
-        "that the default ignores is a doubt.",
+        "this time. By default, a file is read whatever its time.",
     )
     accept_doubts: tuple[str, ...] = option(
         values.doubt_names,

@@ -27,6 +27,7 @@ from pbio_spark.storage.errors import UNKNOWN, definite, if_permitted, translate
 from pbio_spark.storage.files import make_folder, remove_files, remove_folder, write_hint
 from pbio_spark.storage.listing import FolderTree, find_entry, find_file, map_requests
 from pbio_spark.storage.locations import full_path, is_local
+from pbio_spark.tables.file_stream.overwrite_notes import note_overwrite
 from pbio_spark.tables.files.unfinished import (
     INTENT,
     RECEIPT,
@@ -78,6 +79,7 @@ def commit_files(
                 _settle_conflict(fs, own, other)
             go = {path[len(root) + 1 :]: digest for path, digest in list_replaced().items()}
             receipt = WriteReceipt(come, tuple(go), {path: digest for path, digest in go.items() if digest})
+            outdated = note_overwrite(fs, root, own.staging.rpartition("-")[2], come, receipt.digests)
             if had_success := SUCCESS in marks:
                 remove_files(fs, [f"{root}/{SUCCESS}"])
             _sync(fs, root, [f"{staging}/{INTENT}"] if receipt.go else [])
@@ -88,7 +90,7 @@ def commit_files(
             if not isinstance(error, PbioError) or error.code != UNKNOWN:  # or else the receipt may yet arrive
                 _undo(fs, staging, had_success)
             raise
-        _finish(fs, staging, receipt, placed)
+        _finish(fs, staging, receipt, placed, outdated)
 
 
 def end_writes(fs: AbstractFileSystem, stagings: Iterable[str]) -> list[UnfinishedWrite]:
@@ -172,8 +174,14 @@ def _commit(fs: AbstractFileSystem, staging: str, receipt: WriteReceipt) -> None
         raise _conflict_to_error(fs, staging)
 
 
-def _finish(fs: AbstractFileSystem, staging: str, receipt: WriteReceipt, placed: Sequence[Summarized]) -> None:
-    """The write has happened, so only old files that stay are an error: a failed append would be repeated."""
+def _finish(
+    fs: AbstractFileSystem, staging: str, receipt: WriteReceipt, placed: Sequence[Summarized], outdated: Sequence[str]
+) -> None:
+    """The write has happened, so only old files that stay are an error: a failed append would be repeated.
+
+    Args:
+        outdated: the notes of earlier overwrites of which no file is left.
+    """
     root, gone = staging.rpartition("/")[0], set(receipt.go)
     try:
         with translated(root, fs):
@@ -185,6 +193,7 @@ def _finish(fs: AbstractFileSystem, staging: str, receipt: WriteReceipt, placed:
     with _leaving(fs, staging):
         _mark_success(fs, root)
         _forget(fs, staging)
+        remove_files(fs, outdated)
 
 
 def _undo(fs: AbstractFileSystem, staging: str, had_success: bool) -> None:

@@ -9,7 +9,8 @@ RESTORE_TOGETHER = "restore the checkpoint, the table and any stored schema from
 
 OF_ANOTHER_QUERY = f"the checkpoint belongs to another query: give this one its own; or {RENEW_TOGETHER}"
 
-BEHIND_TABLE = (
-    f"put back the checkpoint that wrote the table. Or, if the input is still there, {RESTORE_TOGETHER}; "
-    f"or {RENEW_TOGETHER}"
-)
+_START_AGAIN = f"Or, if the input is still there, {RESTORE_TOGETHER}; or {RENEW_TOGETHER}"
+
+BEHIND_TABLE = f"put back the checkpoint that wrote the table. {_START_AGAIN}"
+
+BEHIND_CHECKPOINT = f"put back the table that the checkpoint has written. {_START_AGAIN}"

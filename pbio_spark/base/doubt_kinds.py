@@ -94,17 +94,12 @@ class DoubtKind(Enum):
     )
 
     # Sinks of streams
-    CHECKPOINT_BEHIND_TABLE = DoubtRow(
+    TABLE_OF_OTHER_TIME = DoubtRow(
         DoubtSubject.STREAMS,
         "PBIO_OTHER_BATCH",
-        "A sink's table has later batches than the checkpoint, so the sink drops rows.",
+        "The table of Spark's file sink has later batches than the checkpoint, so the sink drops rows; or it lacks "
+        "batches that the checkpoint has committed.",
         "Restore or renew the checkpoint and the table together.",
-    )
-    BATCH_HAS_GROWN = DoubtRow(
-        DoubtSubject.STREAMS,
-        "PBIO_OTHER_BATCH",
-        "A repeated batch has more rows than when the sink wrote it.",
-        "Run it with the query that wrote it, or give `failOnDataLoss=false`.",
     )
 
     # Folders

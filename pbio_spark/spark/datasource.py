@@ -17,7 +17,6 @@ from pbio_spark.tables.options.parse import (
     OVERWRITE_FILTERS,
     READ_LISTINGS,
     STREAM_BATCH,
-    STRICT_SOURCE,
     check_known,
     parse_options,
     paths_of,
@@ -56,11 +55,6 @@ class PbioDataSource(TableSource):
         return "strict" not in map(str.lower, self.options)
 
     @property
-    def has_strict_source(self) -> bool:
-        """Whether this is a sink without the option `strict`, in a query whose source has `strict=true`."""
-        return self.follows_session and STRICT_SOURCE in self.options
-
-    @property
     def has_record_files(self) -> bool:
         return not {"channel", "channels", "channelpattern", "channelcolumn"} & {name.lower() for name in self.options}
 
@@ -83,7 +77,7 @@ class PbioDataSource(TableSource):
             from pbio_spark.spark.stream_writer import RelayedStreamWriter
 
             options = parse_options(self.options, Scope.WRITE_STREAM)
-            return RelayedStreamWriter(path, options, self._to_written(schema), overwrite, self.has_strict_source)
+            return RelayedStreamWriter(path, options, self._to_written(schema), overwrite)
         options = parse_options(self.options, Scope.WRITE)
         if options.writes_channels:
             from pbio_spark.spark.channel_writer import ChannelWriter
@@ -104,7 +98,7 @@ class PbioDataSource(TableSource):
             return ChannelStreamWriter(path, options, self._to_written(schema), overwrite, stream)
         from pbio_spark.spark.stream_writer import FolderStreamWriter
 
-        return FolderStreamWriter(path, options, self._to_written(schema), overwrite, self.has_strict_source)
+        return FolderStreamWriter(path, options, self._to_written(schema), overwrite)
 
     def _to_written(self, schema: StructType) -> pa.Schema:
         from pbio_spark.spark.arrow import refuse_collations, spark_to_arrow

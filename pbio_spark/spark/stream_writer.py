@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 import pyarrow as pa
 from pyspark import TaskContext
@@ -28,14 +28,10 @@ class BatchMessage(StagedBatch, WriterCommitMessage):
 class _Writer:
     """Spark makes one for the tasks of each batch, and another for its commit, which needs only their messages."""
 
-    def __init__(
-        self, path: str, options: Options, schema: pa.Schema, overwrite: bool, has_strict_source: bool = False
-    ) -> None:
+    def __init__(self, path: str, options: Options, schema: pa.Schema, overwrite: bool) -> None:
         if overwrite:
             raise refusal("OutputMode").at(file=path)
-        self._path, self._schema = path, schema
-        # The commit's only doubt is PBIO_OTHER_BATCH, the one of a sink that a strict source covers.
-        self._commit_options = replace(options, strict=True) if has_strict_source else options
+        self._path, self._options, self._schema = path, options, schema
         self._job = plan_batch(path, options, schema)
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> BatchMessage:
@@ -52,7 +48,7 @@ class _Writer:
 
     def commit(self, messages: Sequence[WriterCommitMessage | None], batch_id: int | None = None) -> None:
         if staged := [message for message in messages if isinstance(message, BatchMessage)]:
-            commit_batch(self._path, staged, self._commit_options)
+            commit_batch(self._path, staged, self._options)
 
     def abort(self, messages: Sequence[WriterCommitMessage | None], batch_id: int | None = None) -> None:
         """Spark also calls this after a commit that failed, whose files the next run may need."""

@@ -11,7 +11,7 @@ from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.tables.file_stream.comparer import Comparer
 from pbio_spark.tables.file_stream.kinship import Kin
-from pbio_spark.tables.file_stream.likeness import ReadFile, has_beginning
+from pbio_spark.tables.file_stream.likeness import ReadFile, find_overlap
 from pbio_spark.tables.file_stream.omissions import name_some
 from pbio_spark.tables.file_stream.outcomes import Original, Overlap, Tie
 from pbio_spark.tables.file_stream.progress import FileProgress, Progress
@@ -115,13 +115,21 @@ def report_planned(end: Progress, batch: Sequence[FileProgress], options: Option
 
 
 def report_overwritten(stat: FileStat, file: FileProgress, comparer: Comparer, options: Options) -> None:
-    """Report a file that has lost the rows of a planned batch. Only a later offset can tell that they are unread."""
-    whole = comparer.walk_whole(stat)
-    reason, hint = "the file was overwritten before a planned batch had read it", _PUT_BACK
-    if whole is not None and has_beginning(whole, ReadFile(file, Original.VANISHED), comparer):
+    """Report a file that has lost the rows of a planned batch. Only a later offset can tell that they are unread.
+
+    A file that was repaired after its batch had failed loses nothing: it has most of its records, or the same length.
+    """
+    if (whole := comparer.walk_whole(stat)) is None:
+        overlap, has_same_ends = Overlap.NONE, False
+    else:
+        overlap = find_overlap(stat, whole, ReadFile(file, Original.VANISHED), comparer)
+        has_same_ends = (whole.head, whole.to.offset) == (file.head, file.to.offset)
+    if whole is not None and overlap is Overlap.BEGINNING:
         reason = f"the file has only {whole.to.ordinal} of the {file.to.ordinal} records that a planned batch ends with"
-        hint = _SEND_WHOLE
-    _report_lost(Doubt(DoubtKind.ROWS_GONE, reason, hint), stat.path, options)
+        _report_lost(Doubt(DoubtKind.ROWS_GONE, reason, _SEND_WHOLE), stat.path, options)
+    elif overlap is Overlap.NONE and not has_same_ends and file.start and file.to.ordinal > file.start.ordinal:
+        reason = "the file was overwritten before a planned batch had read its records"
+        _report_lost(Doubt(DoubtKind.ROWS_GONE, reason, _PUT_BACK), stat.path, options)
 
 
 def _report_lost(doubt: Doubt, path: str, options: Options) -> None:

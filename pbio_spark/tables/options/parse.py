@@ -61,11 +61,8 @@ READ_LISTINGS = "adapter.reads"
 STREAM_BATCH = "adapter.stream"
 """The option by which the adapter marks the write of a stream's batch."""
 
-STRICT_SOURCE = "adapter.strict"
-"""The option by which the adapter tells a sink that a source of its query has `strict=true`."""
-
 TOLERATED = frozenset(
-    {HADOOP, IN_CATALOG, OVERWRITE_FILTERS, READ_LISTINGS, STREAM_BATCH, STRICT_SOURCE, "adapter.settled"}
+    {HADOOP, IN_CATALOG, OVERWRITE_FILTERS, READ_LISTINGS, STREAM_BATCH, "adapter.settled"}
     | {"path", "paths", "checkpointlocation", "queryname", "outputmode"}
     | {"serialization.format", "location", "provider", "owner", "comment", "external", "collation"}
 )

@@ -25,8 +25,6 @@ import msgspec
 from ecode.support.remedies import Remedies, Remedy
 from morph import MorphError
 from pbio_spark.base.checkpoint_hints import BEHIND_TABLE, RESTORE_TOGETHER
-from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.stored_formats import RECEIPT
 from pbio_spark.formats.arrow.tags import list_tags
@@ -219,13 +217,15 @@ def _refuse_other_batch(
             Remedy("give {failOnDataLoss}=false to go on without the new rows"),
             by="; or ",
         )
-        doubt = Doubt(DoubtKind.BATCH_HAS_GROWN, reason, hint, outcome="The sink is taking the batch as written")
-        report_doubt(doubt, options.strict, place=path, log=log)
-        return
+        raise PbioError("PBIO_OTHER_BATCH", reason, file=path, hint=hint)
     if last == number or not options.fail_on_data_loss:
         log.warning("%s: taking the batch as written: %s", path, reason, extra={"code": "PBIO_OTHER_BATCH"})
         return
-    raise PbioError(
+    raise older_checkpoint_to_error(path, reason)
+
+
+def older_checkpoint_to_error(path: str, reason: str) -> PbioError:
+    return PbioError(
         "PBIO_OTHER_BATCH",
         reason,
         file=path,

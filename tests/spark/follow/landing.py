@@ -23,7 +23,7 @@ class Landing:
     def __init__(self, root, kind, monkeypatch):
         self.root, self.folder, self.kind, self.offset, self.ahead = root, root / "in", kind, None, 0
         self.folder.mkdir()
-        self.options = {"pbio.schemaLocation": root / "schema", "strict": "all", "recursiveFileLookup": True}
+        self.options = {"pbio.schemaLocation": root / "schema", "recursiveFileLookup": True}
         if kind == "c":
             self.options |= {"cHeader": HEADER, "machine": "x86_64"}
         now = time.time

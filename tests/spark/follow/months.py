@@ -33,10 +33,11 @@ WITHOUT_LEFTOVERS = "*[g0-9z]"
 ORDINARY = (
     *("rsync", "rsync_append", "rsync_partial", "curl", "cut_upload", "overtake_batch", "restart_device"),
     *("rotate_and_mirror", "rotate_in_folder", "compress", "restore_folder", "move_folder", "archive"),
+    "send_late",
 )
 TROUBLED = (
     *("cut_again", "restore_yesterday", "visible_temporary", "keep_backup"),
-    *("send_much_later", "restart_briefly", "restart_twice"),
+    *("send_much_later", "restart_briefly", "restart_twice", "compact"),
 )
 
 
@@ -72,7 +73,7 @@ class Month:
         self.boot_records, self.is_dated = choices.choice([0, 1, 2]), choices.random() < 0.4
         self.encoding = encoding_of(kind)
         (root / "in").mkdir()
-        self.job = Ingest(root, root / "in", is_nightly, **self.encoding.options)
+        self.job = Ingest(root, root / "in", is_nightly, choices.random() < 0.5, **self.encoding.options)
         self.job.options |= {} if is_strict else {"strict": False}
         self.now = time.time() + DAY
         self.numbers, self.serials = count(100), count(10)
@@ -80,6 +81,7 @@ class Month:
         self.devices = [[self.begin_log(f"d{number}.log")] for number in range(3)]
         self.idle = []
         self.diary = [f"{kind}, {is_nightly=}, {is_strict=}, {self.is_packed=}, {self.boot_records=}"]
+        self.diary.append(f"the job has {list(self.job.options)}")
 
     def live(self, days=30):
         with pytest.MonkeyPatch.context() as patches:
@@ -171,10 +173,13 @@ class Month:
                 self.send(log)
 
     def list_visible(self):
-        return sorted(path for path in self.job.folder.iterdir() if not path.name.startswith("."))
+        return sorted(path for path in self.job.folder.iterdir() if not path.name.startswith((".", "_")))
 
     def snapshot(self):
         return [(path.name, path.read_bytes(), path.stat().st_mtime) for path in self.list_visible()]
+
+    def list_compacted(self):
+        return [path for path in self.list_visible() if path.name.startswith("part-")]
 
     # The job
 
@@ -193,7 +198,7 @@ class Month:
         if self.is_exact:
             assert NO_RECORD not in self.job.table, "a row is no record"
             assert not (twice := self.job.table - self.logged), f"records have come twice: {sorted(twice)}"
-        if sees_all:
+        if sees_all and not self.list_compacted():
             self.seen.update(number for _, data, _ in self.snapshot() for number in self.encoding.decode(data))
         return None
 
@@ -249,7 +254,8 @@ class Month:
             self.follow_hint(error)
         else:
             raise AssertionError(f"following the hint of {error.code} does not help")
-        if self.job.options.pop("acceptDoubts", None) or self.random.random() < 0.1:
+        for_one_run = [self.job.options.pop(name, None) for name in ("acceptDoubts", "ignoreMissingFiles")]
+        if any(for_one_run) or self.random.random() < 0.1:
             self.job.stop()
         self.wait(DAY)
 
@@ -276,6 +282,9 @@ class Month:
     # The operator
 
     def follow_hint(self, error):
+        if self.list_compacted():
+            self.follow_hint_after_overwrite(error)
+            return
         if error.code == "PBIO_ROWS_GONE":
             self.bring_back(error)
             return
@@ -294,6 +303,16 @@ class Month:
             is_new = self.job.table.keys().isdisjoint(set(log.numbers) - {BOOT})
             assert is_new, "no hint leads to an exact table, since the log is whole and was read in part"
             self.accept(error, "repeats")
+
+    def follow_hint_after_overwrite(self, error):
+        if error.code == "PBIO_ROWS_GONE":  # The rows of a planned batch are in the new files.
+            self.give_option(error, "ignoreMissingFiles", "true")
+            return
+        assert "a new checkpoint, a new table" in error.hint
+        self.diary.append("renew the job")
+        self.job.renew()
+        self.logged = Counter(pbio.read_arrow(self.job.folder)["n"].to_pylist())
+        self.seen, self.archived = set(), []
 
     def bring_back(self, error):
         if all(map(self.has_arrived, self.list_logs())):
@@ -394,6 +413,14 @@ class MonthOfTransfers(Month):
         self.upload(log.file_name, self.bytes_of(log), is_cut=True)
         self.linger()
         self.send_somehow(log)
+        self.night()
+        self.remove(log.file_name)
+
+    def send_late(self, device):
+        """A new log arrives with the time at which it was written."""
+        log = self.begin_log(f"visitor{next(self.serials)}.log")
+        log.modified -= self.random.choice([9, 400]) * DAY
+        self.send(log)
         self.night()
         self.remove(log.file_name)
 
@@ -529,6 +556,33 @@ class MonthOfTransfers(Month):
             self.send_somehow(log)
             self.linger()
             self.remove(log.file_name)
+
+    def compact(self, device):
+        """The folder is overwritten by its own rows, once or twice. Then these go, and all devices begin new logs."""
+        if "cHeader" in self.encoding.options:
+            return
+        self.send(self.grow(device[0]))
+        self.idle = []
+        self.pause()
+        logs, folder = {log.file_name for log in self.list_logs()}, self.job.folder
+        for number, path in enumerate(self.list_visible()):
+            if path.name in logs:
+                self.rename(path.name, f"{number}.ffs" + ".gz" * path.name.endswith(".gz"))
+            else:
+                self.remove(path.name)
+        self.job.options.pop("pathGlobFilter", None)
+        self.job.stop()
+        self.pause()
+        for size in self.random.sample([7, 50, 10_000], self.random.randint(1, 2)):
+            self.diary.append(f"overwrite the folder by files of {size} records")
+            pbio.write(pbio.scan(folder), folder, mode="overwrite", maxRecordsPerFile=size)
+        self.devices = []
+        self.linger()
+        assert not Counter(pbio.read_arrow(folder)["n"].to_pylist()) - self.job.table, "compacted records are lost"
+        for path in self.list_compacted():
+            self.remove(path.name)
+        self.devices = [[self.begin_log(f"d{next(self.serials)}.log")] for _ in range(3)]
+        self.send_all()
 
     def restart_briefly(self, device):
         """The new log stays so short that it may be taken for the start of the old one."""

@@ -1,9 +1,10 @@
 """A query over a folder, by the calls that Spark makes, with a checkpoint as Spark writes it."""
 
 import json
+import shutil
 from collections import Counter
 
-from tests.spark.follow.months_logs import proof_of
+from tests.spark.follow.months_logs import TICK, proof_of
 from tests.spark.local import next_offset, source
 
 NO_RECORD = -1
@@ -27,15 +28,26 @@ class Ingest:
         planned: the end of a batch that is in the checkpoint, but not committed.
     """
 
-    def __init__(self, root, folder, is_nightly=True, **options):
+    def __init__(self, root, folder, is_nightly=True, stores_schema=True, **options):
         self.folder, self.checkpoint, self.is_nightly = folder, root / "checkpoint", is_nightly
-        self.options = {"pbio.schemaLocation": root / "schema", **options}
+        if stores_schema:
+            options["pbio.schemaLocation"] = root / "schema"
+        elif "cHeader" not in options:
+            options["readerFormat"] = json.dumps(TICK)
+        self.options = options
         self.table = Counter()
         self.reader = self.done = self.planned = self._tasks = None
         self._batches = 0
 
     def stop(self):
         self.reader = self._tasks = None
+
+    def renew(self):
+        """Start again with a new checkpoint, table and stored schema."""
+        for folder in (self.checkpoint, self.checkpoint.with_name("schema")):
+            shutil.rmtree(folder, ignore_errors=True)
+        self.reader = self.done = self.planned = self._tasks = None
+        self.table, self._batches = Counter(), 0
 
     def plan(self, with_tasks=False):
         """Start the query if it does not run, and plan a batch. Return whether there is one."""

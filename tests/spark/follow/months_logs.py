@@ -16,6 +16,8 @@ import pbio_spark as pbio
 BOOT = 7
 """The number of the record with which a device may begin each log."""
 
+TICK = {"tick": {"n": "int64", "proof": "int64"}}
+
 _FIELDS = struct.Struct("<qq")
 _PLAIN = "struct tick { long long n; long long proof; };"
 _FRAMED = """
@@ -51,7 +53,7 @@ class Encoding:
 
 def write_ffs(numbers):
     with tempfile.TemporaryDirectory() as folder:
-        with pbio.open_writer(Path(folder, "a.ffs"), {"tick": {"n": "int64", "proof": "int64"}}) as writer:
+        with pbio.open_writer(Path(folder, "a.ffs"), TICK) as writer:
             writer.write([{"n": number, "proof": proof_of(number)} for number in numbers])
         return Path(folder, "a.ffs").read_bytes()
 

@@ -118,6 +118,44 @@ def test_a_device_that_restarts_with_the_same_records_is_no_doubt(read, boot, na
     assert "PBIO_" not in caplog.text
 
 
+@pytest.mark.parametrize("own", [(500, 180, 600), (500, 60, 61, 900)])
+def test_short_logs_between_restarts_arrive_after_their_boot_records(site, own, caplog):
+    for boot, count in enumerate(own, 1):
+        site.put("a.log", numbers := [*ids(70), *ids(1000 * boot + 1, 1000 * boot + count)])
+        assert site.run() == numbers
+    assert not [record for record in caplog.records if record.levelno >= logging.WARNING]
+
+
+def test_a_short_log_that_the_samples_cannot_tell_from_a_cut_transfer_stops_the_stream(site):
+    site.put("a.log", ids(570))
+    site.run()
+    site.put("a.log", numbers := [*ids(70), *ids(1001, 1030)])
+    assert site.run() == []
+    site.ahead += DAY
+    assert "acceptDoubts=repeats" in site.stops(AGAIN).hint
+    assert site.run(acceptDoubts="repeats") == numbers
+
+
+def test_a_shortened_file_of_an_earlier_release_waits(read):
+    read.offset = without_samples(read.offset)
+    for count in (40, 101):
+        read.put("a.log", ids(count))
+        assert read.run() == ids(101, count)
+
+
+def test_a_new_log_in_the_place_of_a_planned_one_is_a_doubt(read):
+    read.put("b.log", ids(500, 520))
+    end = read.start().end()
+    read.put("b.log", ids(600, 640))
+    with pytest.raises(PbioError, match=f"(?s){GONE}.*earlier state back, under any name"):
+        read.start().tasks(end)
+    read.put("saved.log", ids(500, 520))
+    query = read.start()
+    assert [row["n"] for task in query.tasks(end) for row in task] == ids(500, 520)
+    query.offset = end
+    assert read.drain(query) == ids(600, 640)
+
+
 def test_a_restarted_log_waits_only_until_it_differs(read):
     query = read.start()
     for numbers, delivered in (([1], []), ([1, 500], [1, 500]), ([1, 500, 501], [501])):
@@ -403,6 +441,7 @@ REWRITTEN = {
     "the last record": [*ids(99), 500, 501],
     "the last records": [*ids(80), *ids(500, 530)],
     "one in the middle": [*ids(9), 500, *ids(11, 100)],
+    "the oldest are dropped": ids(41, 130),
     "a ring buffer": [*ids(500, 519), *ids(21, 100)],
     "a ring buffer that wraps": [*ids(500, 539), *ids(41, 80), *ids(600, 619)],
     "a ring buffer that was not full": [*ids(500, 589), *ids(91, 100), *ids(600, 619)],
@@ -568,20 +607,22 @@ def test_forgotten_files_fill_pages_and_follow_an_older_checkpoint(site, monkeyp
 
 
 @pytest.mark.parametrize("content", [None, "{", '{"remembered": "x", "details": ""}'])
-def test_a_lost_list_of_forgotten_files_is_a_warning(site, content, caplog):
+def test_an_old_file_is_a_doubt_if_the_list_of_forgotten_files_is_lost(site, content):
     forget(site)
     (page,) = (site.root / "schema" / "_forgotten").iterdir()
     page.unlink() if content is None else page.write_text(content)
     site.put("b.log", [500])
     assert site.run() == [500]
-    assert "lacks 1 files" in caplog.text
+    site.put("a.log", ids(100), age=12 * DAY)
+    assert "forgotten files of this age" in site.stops(AGAIN).reason
 
 
-def test_a_list_of_forgotten_files_that_cannot_be_stored_is_a_warning(site, caplog):
+def test_the_offset_has_the_forgotten_files_if_their_list_cannot_be_stored(site):
     (site.root / "schema").mkdir()
     (site.root / "schema" / "_forgotten").touch()
     forget(site)
-    assert "cannot note" in caplog.text
+    site.put("a.log", ids(100))
+    assert "long been gone" in site.stops(AGAIN).reason
 
 
 def test_a_list_of_forgotten_files_of_a_later_release_is_refused(site):

@@ -142,6 +142,10 @@ def test_a_bad_file_that_is_repaired_comes_once(stream: Stream) -> None:
     path = write(stream.folder / "a", range(3))
     assert stream.batch() == [0, 1, 2]  # and a task fails on it
     write_readings(path, OLD, range(3))
+    with pytest.raises(PbioError, match="PBIO_ROWS_GONE"):  # Nothing says that these are the same records.
+        stream.replay()
+    stream.options = type(stream.options)(accept_doubts=("vanished",))
+    stream.restart()
     assert stream.replay() == []
     assert stream.batch() == [0, 1, 2]
     assert stream.batch() == []

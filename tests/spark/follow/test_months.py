@@ -16,13 +16,13 @@ def draw_months(first, in_long_form):
 
 
 @pytest.mark.more
-@pytest.mark.parametrize("seed", draw_months(0, 200))
-def test_a_strict_job_gets_each_record_once_or_stops_with_a_hint_that_works(tmp_path, seed):
+@pytest.mark.parametrize("seed", draw_months(0, 300))
+def test_a_job_gets_each_record_once_or_stops_with_a_hint_that_works(tmp_path, seed):
     MonthOfTransfers(tmp_path, seed, is_strict=True, events=ORDINARY + TROUBLED).live()
 
 
-@pytest.mark.parametrize("seed", draw_months(1, 100))
-def test_ordinary_transfers_neither_stop_a_strict_job_nor_double_a_row(tmp_path, seed):
+@pytest.mark.parametrize("seed", draw_months(1, 200))
+def test_ordinary_transfers_neither_stop_a_job_nor_double_a_row(tmp_path, seed):
     MonthOfTransfers(tmp_path, seed, is_strict=True, events=ORDINARY).live()
 
 

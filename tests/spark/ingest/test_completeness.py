@@ -122,16 +122,6 @@ def test_a_cut_upload_goes_on_when_it_is_sent_again(job):
 
 
 @pytest.mark.more
-@pytest.mark.parametrize(("remedy", "expected"), [(0, rows(3)), (1, [])])
-def test_a_late_upload_stops_a_stream_until_an_age_is_given(job, remedy, expected):
-    job.land(TRUCK, {"n": -1})
-    job.run()
-    upload(path := job.folder / "late.ffs", write(path, 3), days=400)
-    assert job.run(strict=False) == []
-    assert job.run(**refuse(job, "PBIO_LEFT_OUT")[remedy]) == expected
-
-
-@pytest.mark.more
 def test_old_files_that_were_read_or_have_no_wanted_record_are_no_doubt(job):
     upload(path := job.folder / "old.ffs", data := write(path, 3), days=30)
     job.land(TRUCK, {"n": 3})

@@ -127,9 +127,6 @@ class Operator:
             differing = {entry["from"] for entry in choices[0] if entry not in choices[-1]}
             entries = choices[-1] if differing & replacing else choices[0]
             options["transforms"] = json.dumps([*json.loads(options.get("transforms", "[]")), *entries])
-        elif age := re.search(r"maxFileAge=(\w+)", hint):
-            assert any(upload.fault == "late" for upload in self.uploads), error
-            options["maxFileAge"] = age[1]
         else:
             damaged = [path for path, (fault, _) in self.spoiled.items() if path.name in error and fault != "cut"]
             assert damaged, error

@@ -20,8 +20,8 @@ def job(tmp_path):
     return job
 
 
-@pytest.mark.usefixtures("doubts_warn")
 def test_a_late_file_is_named_once(job, caplog):
+    job.options = {"maxFileAge": "7d"}
     job.run(IDS)
     os.utime(job.land(BOTH, {"id": 2, "volts": 1}, name="late.ffs"), (1e9, 1e9))
     reader = job.load(IDS)

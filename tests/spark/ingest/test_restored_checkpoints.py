@@ -1,4 +1,4 @@
-"""A sink that is ahead of its checkpoint would drop new rows. With the adapter, that is a doubt."""
+"""A sink that is ahead of its checkpoint would drop new rows. With the adapter, the job stops."""
 
 import shutil
 from dataclasses import dataclass, field
@@ -95,6 +95,9 @@ def test_an_older_checkpoint_stops_each_retry_and_each_remedy_gives_every_row_on
     job.run()
     assert job.stored() == [0, 1, 2]
 
+    job.restore("yesterday", "table")
+    with stops("put back the table.*restore the checkpoint, the table and any stored schema"):
+        job.run()
     job.restore("yesterday", *STATE)
     job.run()
     assert job.stored() == [0, 1, 2]
@@ -176,19 +179,15 @@ def test_a_folder_of_records_stops_an_older_checkpoint_although_the_batch_has_as
 
 @pytest.mark.spark
 @pytest.mark.more
-@pytest.mark.parametrize(("of_source", "of_sink"), [("false", {}), ("all", {"strict": "false"})])
-def test_a_strict_source_stops_a_repeated_batch_with_more_rows_unless_the_sink_decides(
-    on, tmp_path, of_source, of_sink
-):
+def test_a_repeated_batch_with_more_rows_is_an_error_unless_the_sink_accepts_the_loss(on, tmp_path):
     job = Nightly(on, tmp_path, "pbio")
     job.land()
     job.land()
     job.write(job.load().where("n = 0"))
     job.forget_commit(0)
-    with setting(on, "spark.pbio.strict", "false"):
-        with stops("run this batch with the query that wrote it"):
-            job.run()
-        job.write(job.load(strict=of_source), **of_sink)
+    with setting(on, "spark.pbio.strict", "false"), stops("run this batch with the query that wrote it"):
+        job.run(strict="false")
+    job.run(failOnDataLoss=False)
     assert job.stored() == [0]
 
 

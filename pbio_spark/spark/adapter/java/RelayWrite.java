@@ -26,7 +26,6 @@ class RelayWrite implements SupportsOverwriteV2, SupportsDynamicOverwrite, Logic
         this.table = table;
         this.info = info;
         ofTable = table.markedOptions();
-        StreamRun.markIfStrict(ofTable);
         ofQuery = new HashMap(info.options());
         Transform[] partitioning = table.partitioning();
         if (partitioning.length > 0) {

@@ -14,8 +14,8 @@ import org.apache.spark.unsafe.Platform;
 import scala.Option;
 
 /**
- * One run of a streaming query that reads the adapter's sources. It tells `skipped_batches.py` of a sink that may be
- * ahead of the checkpoint, and tells our own sinks of a strict source.
+ * One run of a streaming query that reads the adapter's sources. It tells `skipped_batches.py` of a sink that may not
+ * fit the checkpoint.
  *
  * Spark gives each run a thread, which makes its sources and its writes. The classes of a run moved in Spark 4.1, and
  * the log of the file sink is private, so they are reached by reflection.
@@ -34,14 +34,6 @@ final class StreamRun {
     }
 
     void addSource(Map options) { strict.add(options.get("strict")); }
-
-    /** Adds a mark to the options of a write, if this thread runs a query of which a source has `strict=true`. */
-    static void markIfStrict(Map ofWrite) {
-        if (CURRENT.get() == null) return;
-        for (Object level : current().strict) {
-            if (String.valueOf(level).trim().matches("(?i)true|all|1")) ofWrite.put("adapter.strict", "true");
-        }
-    }
 
     /** Warns, or throws Python's error in a strict job. Call it before Spark stores the first offset of the run. */
     void checkSink() {
@@ -77,9 +69,10 @@ final class StreamRun {
     private void compareFileSink(Object query, Object sink) throws ReflectiveOperationException {
         long written = lastBatch(field(sink, "fileLog"));
         long planned = lastBatch(call(query, "offsetLog"));
-        if (written <= planned) return;
+        long committed = lastBatch(call(query, "commitLog"));
+        if (written <= planned && (written < 0 || written >= committed)) return;
         ObjectNode question = PythonSource.question("fileSink").put("path", String.valueOf(field(sink, "path")));
-        question.put("written", written).put("planned", planned).putPOJO("strict", strict);
+        question.put("written", written).put("planned", planned).put("committed", committed).putPOJO("strict", strict);
         PythonSource.ask("pbio", Settings.forPython(new HashMap(), CaseInsensitiveStringMap.empty()), question);
     }
 
@@ -87,7 +80,6 @@ final class StreamRun {
     private void compareFolder(Object query, String id, Map ofSink, Map ofQuery) throws ReflectiveOperationException {
         ObjectNode question = PythonSource.question("folderSink").put("query", id);
         question.put("planned", lastBatch(call(query, "offsetLog")));
-        markIfStrict(ofSink);
         PythonSource.ask("pbio", Settings.forPython(ofSink, new CaseInsensitiveStringMap(ofQuery)), question);
     }
 

@@ -38,3 +38,14 @@ def test_only_objects_that_changed_since_the_index_are_downloaded(s3):
     query = Query(f"{s3.root}/t", **s3.options)
     assert downloads_to_plan(s3, query) == {"t/b.ffs"}
     assert query.run() == [1, 2, 5, 6]
+
+
+def test_a_stream_stops_at_an_overwrite_of_objects_that_it_has_read(s3):
+    s3.put("t/a.ffs", file_of(1, 2))
+    s3.put("t/b.ffs", file_of(3, 4))
+    query = Query(f"{s3.root}/t", **s3.options)
+    assert query.run() == [1, 2, 3, 4]
+    for _ in range(2):
+        pbio.write(pbio.scan(f"{s3.root}/t", **s3.options), f"{s3.root}/t", mode="overwrite", **s3.options)
+    with pytest.raises(pbio.PbioError, match=r"PBIO_READ_AGAIN.*an overwrite"):
+        query.run()

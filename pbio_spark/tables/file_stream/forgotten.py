@@ -180,8 +180,9 @@ class ForgottenFiles:
         name, count = start.forgotten
         self._loaded, self._in_list, self._learned = None, [], 0
         self._skipped = max(count - RECALLED, 0) // PAGE * PAGE
-        for first in range(self._skipped, count, PAGE) if self._location is not None else ():
-            self._in_list += _read_page(self._location, name, first)[: count - first]
+        if self._location is not None:
+            for first in range(self._skipped, count, PAGE):
+                self._in_list += _read_page(self._location, name, first)[: count - first]
         if self._skipped + len(self._in_list) < count:
             self._horizon = start.watermark
         else:  # Files are forgotten in the order of their times.

@@ -13,6 +13,7 @@ import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cache, partial
+from io import BytesIO
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -29,7 +30,6 @@ from pbio_spark.tables.file_stream.digest import HEAD_DIGITS, read_samples
 from pbio_spark.tables.file_stream.samples import EARLY, Samples, samples_to_text, text_to_samples
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.splits import FILE_ERRORS
-from pbio_spark.wire.window import Window
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 FOLDER = "_pbio_replaced"
 NAMED = 50_000
 """The most files that a note names."""
-BEGINNING = 64 << 10
+BEGINNING = 8 << 10
 """The bytes of a replaced file that are read, unless they have no whole record."""
 _JOB = re.compile(r"part-\d{5}-([0-9a-f]{8})[^/]*", re.ASCII)
 
@@ -58,9 +58,7 @@ class OverwriteNote(msgspec.Struct, frozen=True):
         return ((text[:HEAD_DIGITS], text_to_samples(text[HEAD_DIGITS:], EARLY)) for text in self.replaced)
 
 
-def note_overwrite(
-    fs: AbstractFileSystem, root: str, job: str, come: Sequence[str], digests: Mapping[str, str]
-) -> list[str]:
+def note_overwrite(fs: AbstractFileSystem, staging: str, come: Sequence[str], digests: Mapping[str, str]) -> list[str]:
     """Store the note of a write before its commit, if it replaces records.
 
     Args:
@@ -69,6 +67,7 @@ def note_overwrite(
     Returns:
         The paths of the notes that are needed no longer after the commit.
     """
+    root = staging.rpartition("/")[0]
     sizes = {f"{root}/{path}": int(digest.split()[0]) for path, digest in digests.items()}
     list_notes = cache(partial(list_names, fs))
     paths = sorted({note for path in sizes if (note := find_note(path, list_notes))})
@@ -81,13 +80,19 @@ def note_overwrite(
         files = tuple(path for path in come if written_by(path))
         stored = REPLACED.marked(msgspec.to_builtins(OverwriteNote(files, replaced[:NAMED], is_cut)))
         make_folder(fs, f"{root}/{FOLDER}")
-        replace_file(fs, f"{root}/{FOLDER}/{job[:8]}.json", json.dumps(stored).encode(), is_shared=True)
+        replace_file(fs, note_path(staging), json.dumps(stored).encode(), is_shared=True)
 
     def has_files(path: str) -> bool:
         files = (f"{path.rpartition(f'/{FOLDER}/')[0]}/{file}" for file in earlier[path].come)
         return not earlier[path].come or any(file not in sizes and find_file(fs, file) for file in files)
 
     return [path for path in paths if not has_files(path)]
+
+
+def note_path(staging: str) -> str:
+    """The path of the note of the write that has a staging folder."""
+    root, _, name = staging.rpartition("/")
+    return f"{root}/{FOLDER}/{name.rpartition('-')[2][:8]}.json"
 
 
 def written_by(path: str) -> str | None:
@@ -133,13 +138,12 @@ def _identify(fs: AbstractFileSystem, path: str, size: int) -> str:
     name = full_path(fs, path)
     try:
         with suppress(FileNotFoundError), opened_in(fs, path, [range(min(size, BEGINNING))]) as stored:
-            source, end = decompressed(stored, name), BEGINNING
-            while True:
-                found = min(end, Window(source).size_beyond(end))
-                head, samples = read_samples(source, ListedFile(name, FileVersion(found, 0.0)), EARLY)
-                if head or found < end:
-                    return head and head + samples_to_text(samples, EARLY)
-                end *= 16
+            source, data = decompressed(stored, name), b""
+            while more := source.read(max(BEGINNING, 8 * len(data))):
+                data += more
+                head, samples = read_samples(BytesIO(data), ListedFile(name, FileVersion(len(data), 0.0)), EARLY)
+                if head:
+                    return head + samples_to_text(samples, EARLY)
     except PbioError as error:
         if error.code not in FILE_ERRORS:
             raise

@@ -27,7 +27,7 @@ from pbio_spark.storage.errors import UNKNOWN, definite, if_permitted, translate
 from pbio_spark.storage.files import make_folder, remove_files, remove_folder, write_hint
 from pbio_spark.storage.listing import FolderTree, find_entry, find_file, map_requests
 from pbio_spark.storage.locations import full_path, is_local
-from pbio_spark.tables.file_stream.overwrite_notes import note_overwrite
+from pbio_spark.tables.file_stream.overwrite_notes import note_overwrite, note_path
 from pbio_spark.tables.files.unfinished import (
     INTENT,
     RECEIPT,
@@ -79,7 +79,7 @@ def commit_files(
                 _settle_conflict(fs, own, other)
             go = {path[len(root) + 1 :]: digest for path, digest in list_replaced().items()}
             receipt = WriteReceipt(come, tuple(go), {path: digest for path, digest in go.items() if digest})
-            outdated = note_overwrite(fs, root, own.staging.rpartition("-")[2], come, receipt.digests)
+            outdated = note_overwrite(fs, staging, come, receipt.digests)
             if had_success := SUCCESS in marks:
                 remove_files(fs, [f"{root}/{SUCCESS}"])
             _sync(fs, root, [f"{staging}/{INTENT}"] if receipt.go else [])
@@ -212,6 +212,8 @@ def _end(fs: AbstractFileSystem, staging: str, write: UnfinishedWrite | None, *,
     if write and (write.receipt or is_gone):
         present = {entry.path for entry in map_requests(fs, partial(find_file, fs), write.named) if entry}
         _remove(fs, staging.rpartition("/")[0], write.list_hidden(fs, present.__contains__))
+        if not write.is_committed and write.intent.replaces != frozenset():
+            remove_files(fs, [note_path(staging)])
     if is_gone or (write and write.is_committed):
         _forget(fs, staging)
 

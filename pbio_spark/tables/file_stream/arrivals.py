@@ -164,7 +164,7 @@ class FileArrivals:
         if (whole := whole or self._comparer.walk_whole(stat)) is None:
             return None
         return choose_kin(
-            kinship.find(stat, whole, is_superseded=kinship is forgotten and self._kinship.has_place(stat))
+            kinship.find(stat, whole, self._kinship.list_at_place(stat) if kinship is forgotten else ())
             for kinship in likely
         )
 

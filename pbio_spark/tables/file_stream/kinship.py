@@ -65,29 +65,33 @@ class Kinship:
         """Whether all records of a file with that first one have to be known for `find`."""
         return head in self._candidates or self.is_tied(stat)
 
-    def has_place(self, stat: FileStat) -> bool:
-        """Whether a file that is gone was read at the place of an existing one."""
-        return any(tie is Tie.PLACE and not self._files[number].stat for number, tie in self._ties.find(stat).items())
+    def list_at_place(self, stat: FileStat) -> list[ReadFile]:
+        """The files that are gone, and were read at the place of an existing one."""
+        files = (self._files[number] for number, tie in self._ties.find(stat).items() if tie is Tie.PLACE)
+        return [file for file in files if file.stat is None]
 
     def is_tied(self, stat: FileStat) -> bool:
         return bool(self._ties.find(stat))
 
-    def find(self, stat: FileStat, whole: Advance, *, is_superseded: bool = False) -> Kin | None:
+    def find(self, stat: FileStat, whole: Advance, later: Sequence[ReadFile] = ()) -> Kin | None:
         """The kin of a file of which nothing has been read; None if it is new.
 
-        Only the latest file at a place is likely to be sent there again, so no file waits there for an earlier one.
+        The latest file at a place is the most likely to be sent there again. A file that begins like it may have only
+        boot records, so it waits for no earlier one.
 
         Args:
-            is_superseded: whether a later file than all of these was read at that place.
+            later: the files that were read at that place after all of these.
         """
         tied = [(self._files[number], tie) for number, tie in self._ties.find(stat).items()]
         gone = [(read, tie) for read, tie in tied if read.stat is None]
         placed = [read for read, tie in gone if tie is Tie.PLACE]
         latest = max(placed or (read for read, _ in gone), key=_order_by_time, default=None)
-        earlier = {id(read) for read in placed if is_superseded or read is not latest}
+        earlier = {id(read) for read in placed if later or read is not latest}
         others = [read.progress for read, _ in tied]
         overlap_with = partial(find_overlap, stat, whole, comparer=self._comparer, others=others)
-        tied = [pair for pair in tied if id(pair[0]) not in earlier or pair[0].progress.to.ordinal <= whole.to.ordinal]
+        if any(agrees(whole, read.progress) for read in later or filter(None, [latest])):
+            count = whole.to.ordinal
+            tied = [pair for pair in tied if id(pair[0]) not in earlier or pair[0].progress.to.ordinal <= count]
         kin = [
             self._judge(whole, read, tie, overlap_with(read), is_last=id(read) not in earlier)
             for read, tie in tied

@@ -79,7 +79,7 @@ class Month:
         self.numbers, self.serials = count(100), count(10)
         self.logged, self.seen, self.reports, self.archived = Counter(), set(), [], []
         self.devices = [[self.begin_log(f"d{number}.log")] for number in range(3)]
-        self.idle = []
+        self.idle, self.is_rotating_cut_upload = [], False
         self.diary = [f"{kind}, {is_nightly=}, {is_strict=}, {self.is_packed=}, {self.boot_records=}"]
         self.diary.append(f"the job has {list(self.job.options)}")
 
@@ -208,6 +208,8 @@ class Month:
         assert error.hint, f"{error.code} has no hint"
         # No task can read rows that a transfer has taken away since they were planned. The scheduler tries again.
         is_overtaken = planned is not None and planned is self.job.planned and error.code == "PBIO_ROWS_GONE"
+        # Nor can a look tell a cut upload that has just been rotated away from a short log that is lost.
+        is_overtaken |= self.is_rotating_cut_upload and error.code == "PBIO_ROWS_GONE"
         if not is_overtaken:
             assert not self.is_ordinary, f"ordinary transfers have stopped the job with {error.code}"
             assert self.is_strict, f"a job without strict has stopped with {error.code}"
@@ -432,11 +434,13 @@ class MonthOfTransfers(Month):
         self.drop_oldest(device)
         if self.random.random() < 0.7:
             self.grow(device[0])
+        self.is_rotating_cut_upload = bool((self.job.done or {}).get("waiting"))
         former = self.shift_names(device)
         moved = [log for log, name in former if name != log.file_name and not log.is_archived]
         for log in [*moved, device[0]][:: self.random.choice([1, -1])]:
             self.send(log)
             self.pause()
+        self.is_rotating_cut_upload = False
         for name in sorted({name for _, name in former} - {log.file_name for log in self.list_logs()}):
             self.remove(name)
 

@@ -532,6 +532,17 @@ def test_a_forgotten_file_that_returns_bit_by_bit_gives_no_row_before_its_doubt(
     site.stops(AGAIN)
 
 
+def test_a_forgotten_file_that_returns_bit_by_bit_waits_although_another_has_had_its_name(site):
+    forget(site)
+    path = site.put("a.log", ids(500, 520))
+    assert site.run() == ids(500, 520)
+    path.unlink()
+    site.put("a.log", ids(22))
+    assert site.run() == []
+    site.put("a.log", ids(100))
+    site.stops(AGAIN)
+
+
 def test_a_forgotten_log_that_returns_longer_is_read_on(site):
     forget(site)
     for count in (50, 110):

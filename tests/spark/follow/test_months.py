@@ -16,7 +16,7 @@ def draw_months(first, in_long_form):
 
 
 @pytest.mark.more
-@pytest.mark.parametrize("seed", draw_months(0, 300))
+@pytest.mark.parametrize("seed", [*draw_months(0, 300), *([] if LONG else [651, 1652])])
 def test_a_job_gets_each_record_once_or_stops_with_a_hint_that_works(tmp_path, seed):
     MonthOfTransfers(tmp_path, seed, is_strict=True, events=ORDINARY + TROUBLED).live()
 

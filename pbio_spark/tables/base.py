@@ -94,7 +94,8 @@ class Scan:
         partitioning: the columns of `k=v` folders, by which the keys of a join can exclude files.
         name: of the records in files, for messages.
         uses_threads: whether its tasks may run at once in one process, and gain by it.
-        make_listing: for an overwrite by the same query, if it reads files of records.
+        make_listing: for an overwrite by the same query, if it reads files of records. It takes whether the columns
+            are those that a catalog keeps.
         is_limited: whether its reader wants only the first rows, so that no task starts before the first batch is read.
     """
 
@@ -106,7 +107,7 @@ class Scan:
     partitioning: Sequence[str] = ()
     name: str = ""
     uses_threads: bool = False
-    make_listing: Callable[[], ReadListing] | None = None
+    make_listing: Callable[[bool], ReadListing] | None = None
     is_limited: bool = False
 
     def to_reader(self, track: Callable[[Sequence[ScanTask]], Iterable[ScanTask]] = iter) -> pa.RecordBatchReader:

@@ -32,7 +32,7 @@ from pbio_spark.spark.reader import BatchReader
 from pbio_spark.spark.table import TableSource
 from pbio_spark.storage.locations import load_among
 from pbio_spark.tables.base import Scan
-from pbio_spark.tables.options.parse import HADOOP, paths_of
+from pbio_spark.tables.options.parse import HADOOP, IN_CATALOG, paths_of
 
 
 def relayed(pickled_source: bytes, query_json: bytes, note: bytes) -> TableSource:
@@ -137,7 +137,7 @@ class Relayed:
         snapshot = ((), 0.0) if self.snapshot is None and guards.is_unwritten(source) else self.snapshot
         scan = source.scan(table, Pushdown(own, filters_to_predicate(self.filters, table)), self.parallelism, snapshot)
         read = scan.read if own == sent else partial(read_with_file_columns, scan.read, sent)
-        listing = scan.make_listing().to_json() if scan.make_listing else None
+        listing = scan.make_listing(IN_CATALOG in source.options).to_json() if scan.make_listing else None
         answer = _encode({"size": scan.size, "partitioning": scan.partitioning, "listing": listing})
         note: Any = (answer, scan.snapshot if self.keeps_snapshot else None)
         # Spark adds up the counts, and the sum of none would be null.

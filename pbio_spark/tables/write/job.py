@@ -287,7 +287,8 @@ class WriteJob:
         paths = {full_path(fs, path): path for path in replaced}
         if folders is None:
             refuse_read_files(self.path, paths, [path for output in outputs for path in output.read])
-        for path in (kept := self._own_reads.find_kept(paths)):
+        columns = (*self.folders.names, *self.folders.rest.names)
+        for path in (kept := self._own_reads.find_kept(paths, columns, is_all=folders is None)):
             del replaced[paths[path]]
             replaced.pop(sidecar_path(paths[path]), None)
         if folders is None:

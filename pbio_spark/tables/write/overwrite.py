@@ -150,7 +150,7 @@ def refuse_read_files(root: str, replaced: Iterable[str], read: Iterable[str]) -
             "PBIO_OVERWRITES_ITSELF",
             f"the query reads what it overwrites, such as {both}",
             file=root,
-            hint="write to another folder, or cache() the rows first; nothing was removed",
+            hint="write to another folder; or, only with the JVM adapter, cache() the rows first. Nothing was removed",
         )
 
 

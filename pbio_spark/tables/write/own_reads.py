@@ -1,21 +1,19 @@
-"""An overwrite that reads its own target: files that arrive after the read stay, and those that change make it fail."""
+"""An overwrite that reads its own target: files that arrive after the read stay, and any other loss makes it fail."""
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from hashlib import sha256
 from posixpath import basename, dirname
 
 from pbio_spark.base.errors import PbioError
+from pbio_spark.storage.globs import is_glob
 from pbio_spark.storage.listing import find_file
 from pbio_spark.storage.locations import among, locate, real_path, real_paths
-from pbio_spark.tables.files.indexing import index_heads
 from pbio_spark.tables.files.listing import ListedFile, ListingOptions, list_files
 from pbio_spark.tables.files.read_listing import ReadListing, content_stamp
 from pbio_spark.tables.options.options import Options
-
-log = logging.getLogger("pbio_spark.source")
+from pbio_spark.tables.write.unread import refuse_unread_folders, refuse_unread_records
 
 
 class OwnReads:
@@ -33,28 +31,38 @@ class OwnReads:
         self.mark = f"-{sha256(times).hexdigest()[:8]}" if self._reads else ""
         """For the names of the new files: a repeated overwrite from the same reads replaces them."""
 
-    def find_kept(self, replaced: Iterable[str]) -> set[str]:
-        """Of the files that the overwrite would replace, those that stay, by `full_path`. Raises PBIO_FILE_CHANGED."""
+    def find_kept(self, replaced: Iterable[str], columns: Collection[str] = (), *, is_all: bool = True) -> set[str]:
+        """Of the files that the overwrite would replace, those that stay, by `full_path`.
+
+        Args:
+            columns: the names of those that are written.
+            is_all: whether it replaces the whole target, and not only some partitions.
+
+        Raises PBIO_FILE_CHANGED, and PBIO_OVERWRITES_ITSELF if it would erase what the reads have left out.
+        """
         if not self._reads:
             return set()
         current, paths = self._list_target(), list(replaced)
         given = dict(zip(real_paths(paths), paths, strict=True))
         files = {path: file for path, file in current.items() if path in given}
-        arrived = {path for read in self._reads for path in self._find_arrived(read, files)}
-        doubtful = (arrived & self._listed) | self._find_rewritten(arrived, current)
-        if doubtful:
-            log.warning(
-                "an overwrite of %s removes files that a read of its query has not seen, such as %s, since it may have "
-                "their rows from a cache or another read; load the folder once, just before each overwrite",
-                self._path,
-                min(doubtful),
-            )
-        kept = {path for path in arrived - doubtful if self.mark not in basename(path)}
-        self._warn_of_other_names({path: file for path, file in files.items() if path not in kept})
-        return {given[path] for path in kept}
+        repeated = {path for path in files if self.mark in basename(path)} - self._listed
+        arrived = {path for read in self._reads for path in self._find_arrived(read, files)} - repeated
+        if doubtful := (arrived & self._listed) | self._find_rewritten(arrived, current):
+            raise _change_to_error(
+                files[min(doubtful)].path, "has arrived"
+            )  # A cache or another read may have its rows.
+        if is_all:
+            self._refuse_staying(given)
+        removed = {path: file for path, file in files.items() if path not in arrived and path not in repeated}
+        if not is_all:
+            reached = set(filter(self._is_reached, set(map(dirname, removed))))
+            removed = {path: file for path, file in removed.items() if dirname(path) in reached or path in self._listed}
+        refuse_unread_records(removed, self._reads, self._options)
+        refuse_unread_folders(self._root, removed, self._reads, columns)
+        return {given[path] for path in arrived}
 
     def check_file(self) -> None:
-        """For a target that is one file, which cannot stay. Raises PBIO_FILE_CHANGED."""
+        """For a target that is one file, which cannot stay. Raises what `find_kept` raises."""
         if self.find_kept([self._path]):
             raise _change_to_error(self._path, "has been created")
 
@@ -82,26 +90,28 @@ class OwnReads:
                 raise _change_to_error(path, "has been renamed or replaced")
         return {path for path in arrived if is_all_gone or dirname(path) in folders}
 
-    def _warn_of_other_names(self, removed: Mapping[str, ListedFile]) -> None:
-        known = {path for read in self._reads for path in read.files if path not in read.mixed}
-        unknown = [file for path, file in removed.items() if path not in known]
-        names = {
-            form.name
-            for index in index_heads(unknown, self._options, all_formats=True)
-            for form, count in zip(index.formats, index.counts, strict=True)
-            if count
-        }
-        if others := names.difference(*(read.names for read in self._reads)):
-            log.warning(
-                "an overwrite of %s also removes the records named %s, which its query has not read; to keep records "
-                "of other names, write to another path",
-                self._path,
-                ", ".join(sorted(others)),
-            )
+    def _refuse_staying(self, replaced: Collection[str]) -> None:
+        """A file that was read and stays, such as one in a subfolder, would have its rows twice in the folder."""
+        read = {path for read in self._reads for path in read.files.keys() - read.blank if self._is_inside(path)}
+        for path in sorted(read.difference(replaced)):
+            if find_file(*locate(among(path, [self._path]))) is not None:
+                reason = "the overwrite would double the rows of a file that it has read, and does not replace"
+                hint = (
+                    "write to another path; an overwrite replaces only the data files of a folder and its `k=v` folders"
+                )
+                raise PbioError("PBIO_OVERWRITES_ITSELF", reason, file=path, hint=hint)
+
+    def _is_reached(self, folder: str) -> bool:
+        """Whether a read has looked into a partition. If none has, the job has made its rows from other ones."""
+        for path in (path for read in self._reads for path in read.paths):
+            root = real_path(among(path, [self._path])).rstrip("/")
+            if is_glob(path) or f"{folder}/".startswith(f"{root}/") or dirname(root) == folder:
+                return True
+        return False
 
     def _list_target(self) -> dict[str, ListedFile]:
         try:
-            return self._list([self._path], Options())
+            return self._list([self._path], Options(recursive_file_lookup=False))
         except PbioError as error:
             if error.code != "PBIO_BAD_PARTITIONS":  # which an overwrite may mend
                 raise

@@ -116,3 +116,5 @@ RECEIPT = StoredFormat("receipt of a batch", 1, "PBIO_BAD_LOG")
 REPLACED = StoredFormat("note of replaced files", 1, "PBIO_BAD_LOG")
 ORIGIN = StoredFormat("origin of a copy", 1, "PBIO_BAD_INDEX")
 """It is a comment in a data file, which only writers read."""
+FOLDER_TYPES = StoredFormat("note of the types of partitions", 1, "PBIO_BAD_PARTITIONS")
+"""It is no JSON, but a part of the name of each data file in a `k=v` folder."""

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Sequence
+from dataclasses import replace
 from functools import cached_property
 
 from ecode.support.remedies import Remedies, Remedy
+from pbio_spark.base.doubts import HeldDoubt, hold_doubts
 from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.globs import is_glob
 from pbio_spark.storage.locations import for_reading, full_path, locate, real_path
@@ -37,6 +39,7 @@ class Folders:
         self._paths = paths
         self._options = options
         self.absent: frozenset[str] = frozenset()
+        self._warned: set[HeldDoubt] = set()
         raw = options.c_header
         self.headers = KeptHeaders(raw) if raw is not None and raw.has_list else None
 
@@ -58,7 +61,8 @@ class Folders:
 
     def files_there(self) -> list[FileStat]:
         """The existing files, whatever is gone, without the headers of a list. Raises what `list_files` raises."""
-        return stat_files(list_by_paths(self._paths, self._options, lambda path: True))
+        options = replace(self._options, recursive_file_lookup=bool(self._options.recursive_file_lookup))
+        return stat_files(list_by_paths(self._paths, options, lambda path: True))
 
     def look(self, start: Progress) -> list[FileStat]:
         """The existing files, the oldest first.
@@ -79,11 +83,15 @@ class Folders:
             return path in absent
 
         try:
-            stats = stat_files(list_by_paths(self._paths, self._options, may_be_gone))
+            with hold_doubts() as held:
+                stats = stat_files(list_by_paths(self._paths, self._options, may_be_gone))
         except PbioError as error:
             if error.code == "PBIO_PATH_NOT_FOUND" and keys:
                 error.hint = RETURNS
             raise
+        for doubt in (doubt for doubt in held if doubt not in self._warned):
+            self._warned.add(doubt)
+            doubt.warn()
         for path in sorted(absent - self.absent):
             log.warning("%s is gone: waiting for it to return", path, extra={"code": "PBIO_PATH_NOT_FOUND"})
         self.absent = frozenset(absent)

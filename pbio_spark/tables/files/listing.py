@@ -2,14 +2,16 @@
 
 The rules are those of Spark's own file sources: names that start with `.` or `_` are hidden, a path may hold globs,
 folders below a path are entered if they are called `k=v` or with `recursiveFileLookup`. Unlike there, a hidden file
-that is named is read, and a path that exists is never a glob.
+that is named is read, a path that exists is never a glob, a file is listed once however many paths reach it, and a
+folder that is not entered may be a doubt.
 """
 
 from __future__ import annotations
 
 import logging
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections import Counter
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -18,6 +20,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from ecode.support.remedies import Remedies, Remedy
 from ecode.support.suggest import did_you_mean
+from pbio_spark.base.doubts import Strict, report_doubt
 from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.base.plugins import load_plugin
 from pbio_spark.storage.buckets import bucket_of
@@ -33,10 +36,21 @@ from pbio_spark.storage.listing import (
     map_requests,
     space_above,
 )
-from pbio_spark.storage.locations import check_key, for_reading, from_where, full_path, like, locate, protocols
+from pbio_spark.storage.locations import (
+    check_key,
+    for_reading,
+    from_where,
+    full_path,
+    is_local,
+    like,
+    locate,
+    protocols,
+    real_path,
+)
 from pbio_spark.storage.pickling import pickled_as_call
 from pbio_spark.storage.pool import at_once
 from pbio_spark.storage.version import FileVersion
+from pbio_spark.tables.files.subfolders import doubt_subfolder, make_record_test, walk_subfolder
 from pbio_spark.tables.files.unfinished import Marks, entries_to_marks, find_writes, list_stagings, list_until_steady
 from pbio_spark.wire.container import refuse_bp_folder
 from pbio_spark.wire.indexes.sidecar import find_sidecar, sidecar_path
@@ -95,7 +109,7 @@ class ListedFile:
 
 
 class ListingOptions(Protocol):
-    """The options that select files."""
+    """The options that select files. A listing that is no user's read gives `recursive_file_lookup`."""
 
     @property
     def path_glob_filter(self) -> str | None: ...
@@ -107,6 +121,8 @@ class ListingOptions(Protocol):
     def modified_before(self) -> float | None: ...
     @property
     def modified_after(self) -> float | None: ...
+    @property
+    def strict(self) -> Strict | None: ...
 
 
 def vanished_to_error(path: str) -> PbioError:
@@ -129,10 +145,13 @@ def list_files(
         mark: the name of a file by which a folder counts as a file itself; only such folders are listed then, and the
             time and identity of each are those of this file in it.
 
-    Raises PBIO_PATH_NOT_FOUND, PBIO_BAD_PARTITIONS, PBIO_CHANNEL_SPACE, PBIO_NOT_FFS for another format's folder, and
-    PBIO_BAD_OPTION for a file outside `basePath`.
+    Raises PBIO_PATH_NOT_FOUND, PBIO_BAD_PARTITIONS, PBIO_CHANNEL_SPACE, PBIO_NOT_FFS for another format's folder,
+    PBIO_BAD_OPTION for a file outside `basePath`, and the doubt PBIO_LEFT_OUT.
     """
-    files = list(list_until_steady(partial(_list_once, paths, options, may_be_gone, mark)).values())
+    listers: list[_Lister] = []
+    files = list(list_until_steady(partial(_list_once, paths, options, may_be_gone, mark, listers)).values())
+    for lister in listers if options.recursive_file_lookup is None else ():
+        lister.report_subfolders(files)
     if options.base_path is not None and files and not options.recursive_file_lookup:
         _, base = locate(like(options.base_path, paths[0]))
         files = [replace(file, partition=_below(base, file.path, is_folder=mark is not None)) for file in files]
@@ -148,12 +167,36 @@ def list_files(
                 by=", or ",
             ),
         )
-    return files
+    return _without_aliases(files)
+
+
+def _without_aliases(files: list[ListedFile]) -> list[ListedFile]:
+    """Each file once, although symbolic links give it several paths; by its own path if that is among them."""
+    if len({file.version.identity for file in files}) == len(files):
+        return files
+    counts = Counter(file.version.identity for file in files)
+    shared = [file for file in files if file.path.startswith("/") and counts[file.version.identity] > 1]
+    kept: dict[str, ListedFile] = {}
+    for real, file in ((real_path(file.path), file) for file in shared):
+        first = kept.setdefault(real, file)
+        if first.partition != file.partition:
+            reason = f"links put one file into two partitions: {first.path} and {file.path}"
+            raise PbioError("PBIO_BAD_PARTITIONS", reason, hint="remove the link, or leave it out with a glob")
+        if file.path == real:
+            kept[real] = file
+    aliases = {file.path for file in shared} - {file.path for file in kept.values()}
+    return [file for file in files if file.path not in aliases]
 
 
 def _list_once(
-    paths: Sequence[str], options: ListingOptions, may_be_gone: Callable[[str], bool], mark: str | None
+    paths: Sequence[str],
+    options: ListingOptions,
+    may_be_gone: Callable[[str], bool],
+    mark: str | None,
+    listers: list[_Lister],
 ) -> tuple[dict[str, ListedFile], bool]:
+    """The files by their paths, and whether a write has met the listing. `listers` gets those of this attempt."""
+
     def lister_of(path: str) -> _Lister | None:
         try:
             return _Lister(path, options, mark)
@@ -163,7 +206,7 @@ def _list_once(
         return None
 
     each = at_once if any("://" in path for path in paths) else map
-    listers = [lister for lister in each(lister_of, paths) if lister is not None]
+    listers[:] = [lister for lister in each(lister_of, paths) if lister is not None]
     for fs in dict.fromkeys(lister.fs for lister in listers):
         roots = [root.path for lister in listers if lister.fs == fs for root in lister.roots]
         if bucket_of(fs) is not None:  # the listing of a root shows whether it is a space itself
@@ -237,6 +280,8 @@ class _Lister:
         self.marks: dict[str, Marks | None] = {}
         """Of the folders whose writes may have met the listing; None for one that was not listed."""
         self._watched: set[str] = set()
+        self._passed: list[PathEntry] = []
+        """The subfolders that were not entered."""
         root = self.tree.entry(self.path)
         if root is not None and root.kind == "file" and path.endswith("/") and bucket_of(self.fs) is not None:
             with suppress(FileNotFoundError):  # a folder may have the same name
@@ -289,6 +334,23 @@ class _Lister:
 
     def files(self) -> list[ListedFile]:
         return [file for files in map_requests(self.fs, self._root, self.roots) for file in files]
+
+    def report_subfolders(self, listed: Collection[ListedFile]) -> None:
+        """Report the first subfolder with files that the read would take, and that none of its paths has listed."""
+        if not self._passed:
+            return
+        paths = {file.path for file in listed}
+        identities = {file.version.identity for file in listed} if is_local(self.fs) else ()
+        takes_any = self.mark is not None or getattr(self.options, "c_header", None) is not None
+        has_records = make_record_test(self.fs)
+        for folder in sorted(self._passed, key=lambda folder: folder.path):
+            for entry in walk_subfolder(self.tree, folder, self.mark):
+                file = self._file(entry, ())
+                is_unread = file is not None and file.path not in paths and file.version.identity not in identities
+                if is_unread and (takes_any or has_records(entry)):
+                    place = full_path(self.fs, folder.path.rpartition("/")[0])
+                    report_doubt(doubt_subfolder(folder.name), self.options.strict, place=place)
+                    return
 
     def _root(self, root: PathEntry) -> list[ListedFile]:
         folder = root.path.rpartition("/")[0]
@@ -368,6 +430,8 @@ class _Lister:
                 yield from self._folder(entry, (*partition, _pair(name)), above, summaries)
             elif self.mark is not None and self.tree.file(f"{entry.path}/{self.mark}") is not None:
                 yield from self._folder(entry, partition, above, summaries)
+            else:
+                self._passed.append(entry)
 
     def _may_be_read(self, file: PathEntry) -> bool:
         """Among marked folders, a file with the suffix of one is listed too, for its reader to say what it is."""

@@ -1,8 +1,8 @@
-"""The values of `k=v` folders -> columns, typed as Spark types them.
+"""The values of `k=v` folders -> columns, in the types that they were written with, or else as Spark types them.
 
 A column whose values are all integers is an int, a long or a decimal; all numbers make a double, all dates a date.
-Anything else is text, as are numbers that a double cannot distinguish. With `.schema()` the user decides the type, and
-a value that does not fit it is an error.
+Anything else is text, as are numbers that a double cannot distinguish, and two names of one number. With `.schema()`
+the user decides the type, and a value that does not fit it, or that two names share, is an error.
 """
 
 from __future__ import annotations
@@ -10,9 +10,10 @@ from __future__ import annotations
 import logging
 import math
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from contextlib import suppress
 from datetime import date
-from decimal import Decimal
+from itertools import compress
 from typing import TypeAlias
 
 import numpy as np
@@ -25,6 +26,7 @@ from pbio_spark.engine.columns import exactly, text_to_number
 from pbio_spark.engine.pushdown.predicates import FALSE, TRUE, Path, Predicate, conditions
 from pbio_spark.engine.pushdown.pruning import assuming
 from pbio_spark.formats.arrow.type_names import name_column_type
+from pbio_spark.tables.files.folder_types import name_to_types
 from pbio_spark.tables.files.listing import ListedFile
 
 _INTEGER = re.compile(r"[+-]?\d{1,38}", re.ASCII)
@@ -61,23 +63,31 @@ def partition_schema(files: Sequence[ListedFile], infers_types: bool = True) -> 
         return pa.schema([])
     if not infers_types:
         return pa.schema([(name, pa.string()) for name, _ in files[0].partition])
+    folders = set(_list_folders(files))
     return pa.schema(
         [
-            (name, _type_of(value for file in files for key, value in file.partition if key == name))
+            (name, _type_of({(text, noted) for key, text, noted in folders if key == name}))
             for name, _ in files[0].partition
         ]
     )
 
 
+def _list_folders(files: Iterable[ListedFile]) -> Iterator[tuple[str, str | None, pa.DataType | None]]:
+    """The name and the value of the folders of some files, each with the type that a file in it notes."""
+    for partition, types in {(file.partition, name_to_types(file.path)) for file in files if file.partition}:
+        noted = (*(None,) * len(partition), *types)[-len(partition) :]
+        yield from ((name, text, type_) for (name, text), type_ in zip(partition, noted, strict=True))
+
+
 def infer_partition_columns(files: Sequence[ListedFile], infers_types: bool) -> pa.Schema:
     """`partition_schema` for a query, with a warning where a number does not keep the name of its folder."""
     schema = partition_schema(files, infers_types)
-    FolderSpellings(schema, is_inferred=True).check(file.partition for file in files)
+    FolderSpellings(schema, is_inferred=True).check_texts(files)
     return schema
 
 
 class FolderSpellings:
-    """Warns if a column of numbers loses what the names of folders say: `1.1` and `1.10` merge, and `02134` is 2134.
+    """Sees that the columns keep what the names of folders say: `1.1` and `1.10` would merge, and `02134` is 2134.
 
     Args:
         is_inferred: whether the folders gave the types. A user who states a number expects to lose its spelling.
@@ -85,48 +95,63 @@ class FolderSpellings:
     """
 
     def __init__(self, schema: pa.Schema, *, is_inferred: bool, is_stored: bool = False) -> None:
-        self._numbers = {column.name.lower() for column in schema if _is_number(column.type)}
+        self._columns = {column.name.lower(): column for column in schema if column.type != pa.string()}
         self._is_inferred = is_inferred
         self._remedy = _IN_STORED_SCHEMA if is_stored else _IN_QUERY if is_inferred else _IN_GIVEN_SCHEMA
-        self._spellings: dict[tuple[str, Decimal], str] = {}
-        self._merged: set[str] = set()
+        self._spellings: dict[tuple[str, pa.Scalar], str] = {}
         self._changed: set[str] = set()
 
     def remember(self, partitions: Iterable[_Folders]) -> None:
         """Note the folders that earlier runs have read."""
-        for name, text in self._list_numbers(partitions):
-            self._spellings.setdefault((name, Decimal(text)), text)
+        for name, text, value in self._list_values(partitions):
+            self._spellings.setdefault((name, value), text)
 
     def check(self, partitions: Iterable[_Folders]) -> None:
-        """Warn of the folders of some files; for each column at most once of a merge, and once of a lost spelling."""
-        folders = self._list_numbers(partitions)
-        for name, text in folders:
-            other = self._spellings.setdefault((name, Decimal(text)), text)
-            if other != text and name not in self._merged:
-                self._merged.add(name)
-                message = "the folders %s=%s and %s=%s are read as one number; to keep them apart, %s"
-                log.warning(message, name, other, name, text, spell_hint(self._remedy))
-        for name, text in folders if self._is_inferred else ():
-            if loses_spelling(name, text) and name not in self._merged | self._changed:
+        """Raise PBIO_BAD_PARTITIONS if one of some folders has the value of another name, now or earlier."""
+        for name, text, value in self._list_values(partitions):
+            if (other := self._spellings.setdefault((name, value), text)) != text:
+                type_ = name_column_type(value.type)
+                reason = f"the folders {name}={other} and {name}={text} would be one value of type {type_}"
+                hint = Remedies(self._remedy, "if they are one value, give them one name", by="; or, ")
+                raise PbioError("PBIO_BAD_PARTITIONS", reason, field=f"$.{name}", hint=hint)
+
+    def check_texts(self, files: Iterable[ListedFile]) -> None:
+        """Warn, once for each column, of a folder whose inferred number loses its spelling.
+
+        Raises PBIO_BAD_PARTITIONS if that folder was written as text, which a stream's earlier files did not tell.
+        """
+        folders = {folder for folder in _list_folders(files) if folder[1]} if self._is_inferred else ()
+        for name, text, noted in sorted(folders, key=str):
+            column = self._columns.get(name.lower())
+            if not (text and column is not None and _is_number(column.type) and loses_spelling(name, text)):
+                continue
+            if noted == pa.string():
+                reason = f"the folder {name}={text} was written as text, which a number would not keep"
+                raise PbioError("PBIO_BAD_PARTITIONS", reason, field=f"$.{name}", hint=self._remedy)
+            if noted is None and name not in self._changed and _NUMBER.fullmatch(text):
                 self._changed.add(name)
                 number = int(text) if _INTEGER.fullmatch(text) else float(text)
                 message = "the folder %s=%s is read as the number %s; to keep its text, %s"
                 log.warning(message, name, text, number, spell_hint(self._remedy))
 
-    def _list_numbers(self, partitions: Iterable[_Folders]) -> list[tuple[str, str]]:
+    def _list_values(self, partitions: Iterable[_Folders]) -> Iterator[tuple[str, str, pa.Scalar]]:
         folders = {(name, text) for partition in set(partitions) for name, text in partition if text}
-        return sorted((name, text) for name, text in folders if name.lower() in self._numbers and _is_decimal(text))
+        for name, text in sorted(folder for folder in folders if folder[0].lower() in self._columns):
+            if (value := _find_value(text, self._columns[name.lower()].type)) is not None:
+                yield name, text, value
+
+
+def refuse_merged_folders(files: Iterable[ListedFile], schema: pa.Schema, predicate: Predicate) -> None:
+    """Raise PBIO_BAD_PARTITIONS if a batch would read two folders as one value of its columns."""
+    distinct = list({file.partition: file for file in files}.values())
+    read = compress(distinct, may_have_rows(distinct, predicate, schema))
+    FolderSpellings(schema, is_inferred=False).check(file.partition for file in read)
 
 
 def loses_spelling(name: str, text: str) -> bool:
     """Whether the folder `name=text` may say more than the number that it is read as."""
     is_padded_time = len(text) == 2 and _TIME_UNIT.search(name)
     return bool(_LOSES_SPELLING.fullmatch(text)) and not is_padded_time
-
-
-def _is_decimal(text: str) -> bool:
-    """Whether a text is a number whose exponent `Decimal` can hold."""
-    return bool(_NUMBER.fullmatch(text)) and len(text.lower().partition("e")[2]) < 10
 
 
 def may_have_rows(files: Iterable[ListedFile], predicate: Predicate, schema: pa.Schema) -> list[bool]:
@@ -188,13 +213,40 @@ def partition_value(text: str | None, field: pa.Field, path: str) -> pa.Scalar:
         ) from None
 
 
-def _type_of(names: Iterable[str | None]) -> pa.DataType:
-    values = {name for name in names if name is not None}
-    types = {_narrowest(value) for value in values}
+def _find_value(text: str, type_: pa.DataType) -> pa.Scalar | None:
+    """None if the type cannot hold it."""
+    with suppress(PbioError):
+        return partition_value(text, pa.field("", type_), "")
+    return None
+
+
+def _type_of(folders: Collection[tuple[str | None, pa.DataType | None]]) -> pa.DataType:
+    """The type of a column, from the values of its folders and the types that their files note."""
+    types = {_find_own_type(text, noted) for text, noted in folders if text is not None}
+    values = {text for text, _ in folders if text is not None}
+    type_ = _join_types(types or {noted for _, noted in folders if noted is not None}, values)
+    return pa.string() if _is_number(type_) and len(set(map(_to_exact, values))) < len(values) else type_
+
+
+def _find_own_type(text: str, noted: pa.DataType | None) -> pa.DataType:
+    """The noted type, unless the file has been moved to a folder whose value is not of that type."""
+    if noted is not None and pa.types.is_integer(noted) and _INTEGER.fullmatch(text):
+        fits = -(1 << noted.bit_width - 1) <= int(text) < 1 << noted.bit_width - 1
+        return noted if fits else _narrowest(text)
+    return noted if noted == pa.string() else _narrowest(text)
+
+
+def _to_exact(text: str) -> int | float:
+    return int(text) if _INTEGER.fullmatch(text) else float(text)
+
+
+def _join_types(types: set[pa.DataType], values: Collection[str]) -> pa.DataType:
+    if pa.string() in types:
+        return pa.string()
     if len(types) == 1:
         return types.pop()
-    if types == {pa.int32(), pa.int64()}:
-        return pa.int64()
+    if types and all(map(pa.types.is_integer, types)):
+        return max(types, key=lambda type_: type_.bit_width)
     if pa.float64() in types:
         return pa.float64() if all(_NUMBER.fullmatch(value) and _is_double(value) for value in values) else pa.string()
     digits = [_DIGITS.get(type_) or (type_.precision if pa.types.is_decimal(type_) else 0) for type_ in types]
@@ -212,7 +264,7 @@ def _narrowest(value: str) -> pa.DataType:
     return pa.string()
 
 
-_DIGITS = {pa.int32(): 10, pa.int64(): 19}
+_DIGITS = {pa.int8(): 3, pa.int16(): 5, pa.int32(): 10, pa.int64(): 19}
 
 
 def _is_number(type_: pa.DataType) -> bool:

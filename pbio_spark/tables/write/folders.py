@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Self
@@ -14,6 +14,8 @@ import pyarrow.compute as pc
 from ecode.support.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.values.python_rows import check_years
+from pbio_spark.storage.globs import is_hidden
+from pbio_spark.tables.files.folder_types import name_to_types, types_to_note
 from pbio_spark.tables.files.listing import NULL_PARTITION, ListedFile, unescape_name
 from pbio_spark.tables.files.partitions import partition_schema, partition_value
 
@@ -29,7 +31,8 @@ class FolderColumns:
         names: names of the folders, outermost first, as the user wrote them.
         columns: the columns with their values; names may differ in case.
         rest: the schema of the other columns.
-        spellings: the existing folders at each depth, such as `day=03`, by the name that their values would get.
+        spellings: the existing folders at each depth, such as `month=01/day=03`, and each of their names alone, such as
+            `day=03`, by the name that their values would get.
     """
 
     names: tuple[str, ...]
@@ -48,34 +51,51 @@ class FolderColumns:
             raise _refusal(",".join(wanted), "the records would have no column left", "leave one out")
         return cls(tuple(wanted), columns, rest, {})
 
+    @property
+    def note(self) -> str:
+        """For the names of files, so that readers know the types of the columns."""
+        return types_to_note(column.type for column in self.columns)
+
     def with_spellings(self, files: Iterable[str]) -> Self:
-        """The same columns, whose rows go to the folders of some files if these have their values."""
-        spellings: dict[str, list[str]] = {}
-        paths = {tuple(file.split("/")[-1 - len(self.names) : -1]) for file in files}
-        for folder in sorted({"/".join(path[: depth + 1]) for path in paths for depth in range(len(path))}):
-            spellings.setdefault(self._normalize(folder), []).append(folder)
-        return replace(self, spellings=spellings)
+        """The same columns, whose rows go to the folders of some files if these have their values.
+
+        A folder that was written as text has no number as its value.
+        """
+        spellings: dict[str, dict[str, None]] = {}
+        depth = len(self.names)
+        data = (file for file in files if depth and not is_hidden(file.rpartition("/")[2]))
+        found = {(tuple(file.split("/")[-1 - depth : -1]), name_to_types(file)) for file in data}
+        for path, noted in sorted(found, key=str):
+            are_text = [type_ == pa.string() for type_ in (*(None,) * depth, *noted)[-depth:]]
+            levels = zip(path, self.columns, are_text, strict=False)
+            plain = [level if is_text else _normalize(level, column) for level, column, is_text in levels]
+            for end in range(1, len(plain) + 1):
+                spellings.setdefault("/".join(plain[:end]), {})["/".join(path[:end])] = None
+                spellings.setdefault(plain[end - 1], {})[path[end - 1]] = None
+        return replace(self, spellings={folder: list(names) for folder, names in spellings.items()})
+
+    def refuse_merged(self, replaced: Collection[str], path: str) -> None:
+        """Raise PBIO_BAD_PARTITIONS if two of the folders that an overwrite replaces, as `a=1/b=2`, have one value."""
+        first: dict[str, str] = {}
+        for folder in sorted(replaced):
+            if (other := first.setdefault(self._normalize(folder), folder)) != folder:
+                reason = f"the folders {other} and {folder} have one value, so the overwrite would replace both"
+                hint = "read and write the column as a string; or, if they are one value, give them one name"
+                raise PbioError("PBIO_BAD_PARTITIONS", reason, file=path, hint=hint)
 
     def list_spellings(self, folder: str) -> Sequence[str]:
         """All folders with the values of one, as `a=1/b=2`."""
         return self.spellings.get(self._normalize(folder), [folder])
 
     def _normalize(self, folder: str) -> str:
-        """A folder as its values name it, in the types of the columns."""
-        levels = []
-        for level, column in zip(folder.split("/"), self.columns, strict=False):
-            name, equals, text = map(unescape_name, level.partition("="))
-            with suppress(PbioError):  # a null, or no value of this type
-                text = partition_value(text, column, folder).cast(pa.string()).as_py()
-            levels.append(f"{_escape(name)}{equals}{_escape(text)}")
-        return "/".join(levels)
+        return "/".join(map(_normalize, folder.split("/"), self.columns))
 
     def _respell(self, folder: str) -> str:
-        """A folder as it exists, or else below a parent as that exists."""
+        """A folder as it exists, or else with each name as it exists elsewhere: two names would make a text column."""
         if spellings := self.spellings.get(folder):
             return folder if folder in spellings else spellings[0]
         parent, _, name = folder.rpartition("/")
-        return f"{self._respell(parent)}/{name}" if parent else folder
+        return f"{self._respell(parent)}/{self._respell(name)}" if parent else folder
 
     def refuse_other_types(self, files: Sequence[ListedFile], path: str) -> None:
         """Raise PBIO_BAD_PARTITIONS if a column is a number or a date, but the existing folders' values are not.
@@ -133,6 +153,17 @@ def _column(schema: pa.Schema, name: str) -> pa.Field:
     return same[0]
 
 
+def _normalize(level: str, column: pa.Field) -> str:
+    """The name of a folder as its value gives it, in the type of a column."""
+    name, equals, text = level.partition("=")
+    if text != NULL_PARTITION:
+        value = unescape_name(text)
+        with suppress(PbioError):  # no value of this type
+            value = partition_value(value, column, level).cast(pa.string()).as_py()
+        text = _escape(value)
+    return f"{_escape(unescape_name(name))}{equals}{text}"
+
+
 def _folder_names(name: str, column: pa.Array) -> pa.Array:
     coded = column.dictionary_encode()
     check_years(coded.dictionary, name)
@@ -149,6 +180,8 @@ def _escape(text: str) -> str:
     >>> _escape("a/b=c")
     'a%2Fb%3Dc'
     """
+    if text == NULL_PARTITION:
+        return f"%5F{text[1:]}"
     return "".join(f"%{ord(char):02X}" if char in _ESCAPED else char for char in text)
 
 

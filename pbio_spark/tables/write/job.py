@@ -6,7 +6,6 @@ attempts. A task that outlives its failed job may leave a staging folder; no rea
 
 from __future__ import annotations
 
-import logging
 import os
 import uuid
 from collections import deque
@@ -69,8 +68,6 @@ OPEN_FILES = 64
 """How many files of different folders a task keeps open; beyond that it finishes the least recently used one."""
 HELD = 128 << 20
 """The bytes of rows for further folders that a task collects before it does so."""
-
-log = logging.getLogger("pbio_spark.source")
 
 
 @dataclass(frozen=True, slots=True)
@@ -169,9 +166,8 @@ class WriteJob:
         earlier, reads, gaps, is_from_spark = origin
         files, present = (earlier, ()) if earlier else self._check_folder()
         self._own_reads = OwnReads(path, options, reads if overwrite else (), present)
-        self.suffix = f"{self._own_reads.mark}.ffs{codec.suffixes[0] if codec else ''}"
-        if overwrite:
-            self.folders = self.folders.with_spellings(present)
+        self.suffix = f"{self._own_reads.mark}{self.folders.note}.ffs{codec.suffixes[0] if codec else ''}"
+        self.folders = self.folders.with_spellings(present)
         replacing = WriteMode.REPLACE_ALL if self._may_replace_all else WriteMode.REPLACE_SOME
         target = read_target(replacing if overwrite else WriteMode.APPEND, path, files, options, self.folders.rest)
         is_up_to_session = bool(self.folders.names) and (options.partition_overwrite_mode, replaced) == (None, None)
@@ -255,15 +251,9 @@ class WriteJob:
             commit_files(fs, f"{root}/{self.staging}", written, frozenset(), dict)
             return
         folders = self._replaced_folders(outputs)
+        self.folders.refuse_merged(folders or (), self.path)
         replaces = None if folders is None else frozenset(folders | _list_folders(outputs))
         commit_files(fs, f"{root}/{self.staging}", written, replaces, partial(self._replaced, fs, root, outputs))
-        if merged := [names for names in map(self.folders.list_spellings, _list_folders(outputs)) if len(names) > 1]:
-            log.warning(
-                "%s: the folders %s have one value, so the overwrite has replaced them by one; to keep such folders "
-                "apart, read and write the column as a string",
-                self.path,
-                " and ".join(min(map(list, merged))),
-            )
 
     def abort(self) -> None:
         """Remove what tasks have written, unless a commit that could not end still needs it."""

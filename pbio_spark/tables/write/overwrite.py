@@ -131,7 +131,7 @@ def refuse_row_condition(predicate: Predicate, folders: FolderColumns) -> None:
 
 def matching_folders(path: str, predicate: Predicate, folders: FolderColumns) -> set[str]:
     """The folders below a path, as `a=1/b=2`, whose values meet a predicate. Raises what `list_files` raises."""
-    files = list_files((path,), Options(), may_be_gone=lambda _: True)
+    files = list_files((path,), Options(recursive_file_lookup=False), may_be_gone=lambda _: True)
     matching = compress(files, may_have_rows(files, predicate, pa.schema(folders.columns)))
     return {"/".join(file.path.split("/")[-1 - len(folders.names) : -1]) for file in matching}
 

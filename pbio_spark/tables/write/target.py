@@ -40,7 +40,7 @@ def files_there(path: str, without: Collection[str] = ()) -> list[ListedFile]:
     if not is_there(path):
         return []
     try:
-        return [file for file in list_files((path,), Options()) if file.path not in without]
+        return [file for file in list_files((path,), Options(recursive_file_lookup=False)) if file.path not in without]
     except PbioError as error:
         if error.code not in ("PBIO_CHANNEL_SPACE", "PBIO_BAD_PARTITIONS", "PBIO_NOT_FFS"):
             raise

@@ -84,7 +84,7 @@ def _find(options: Options, said: str, target: str | None) -> tuple[Format, tupl
         reason = f"option 'writeFormat' does not name a file: {said!r}"
         hint = 'give NAME@N, latest, FILE, FILE#NAME, the ID of a format, or JSON {"name": {"field": "type"}}'
         raise PathNotFoundError("PBIO_PATH_NOT_FOUND", reason, hint=hint)
-    file_indexes = index_files(list_files((path,), Options()), Options(), all_formats=True)
+    file_indexes = index_files(list_files((path,), Options(recursive_file_lookup=False)), Options(), all_formats=True)
     known, with_records = indexes_to_formats(file_indexes), {form.id for form in formats_with_records(file_indexes)}
     return chosen_format(known, with_records, which, path), known
 

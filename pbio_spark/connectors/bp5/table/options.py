@@ -145,7 +145,7 @@ class Bp5Options:
         values.text, None, *READS, doc="The name of a column with the origin of each row: the folder, the step."
     )
     path_glob_filter: str | None = shared("path_glob_filter")
-    recursive_file_lookup: bool = shared("recursive_file_lookup")
+    recursive_file_lookup: bool | None = shared("recursive_file_lookup")
     modified_before: float | None = shared("modified_before")
     modified_after: float | None = shared("modified_after")
     ignore_missing_files: bool = shared("ignore_missing_files")

@@ -1,0 +1,55 @@
+"""The types of partition columns, which a written file notes in its name: `part-00000-….k1-s-i64.ffs`.
+
+`k1` is the version of the note. A code for each `k=v` folder above the file follows, the outermost first. So the types
+appear together with the file, stay with it in a copy, and cost a listing nothing.
+
+>>> note = types_to_note([pa.string(), pa.int64()])
+>>> note, name_to_types(f"fw=1.10/day=3/part-0{note}.ffs.zst")
+('.k1-s-i64', (DataType(string), DataType(int64)))
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from functools import lru_cache
+
+import pyarrow as pa
+
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.stored_formats import FOLDER_TYPES
+
+_TYPES = {"s": pa.string(), "d": pa.date32(), "i8": pa.int8(), "i16": pa.int16(), "i32": pa.int32(), "i64": pa.int64()}
+_NOTE = re.compile(r"(?:\A|/)part-[0-9a-f-]+\.k([1-9]\d*)-([^./]+)\.ffs(?:\.\w+)?\Z")
+
+
+def types_to_note(types: Iterable[pa.DataType]) -> str:
+    """The part of a name before `.ffs`; empty without partition columns."""
+    codes = list(map(_to_code, types))
+    return "-".join((f".k{FOLDER_TYPES.version}", *codes)) if codes else ""
+
+
+def _to_code(type_: pa.DataType) -> str:
+    """An unsigned column gets the next signed type, as a field does, but for `uint64`: a decimal cannot be a folder."""
+    if pa.types.is_integer(type_):
+        return f"i{min(64, type_.bit_width * (2 if pa.types.is_unsigned_integer(type_) else 1))}"
+    return "d" if pa.types.is_date(type_) else "s"
+
+
+def name_to_types(path: str) -> tuple[pa.DataType, ...]:
+    """The types of the innermost folders above a file; none if another program has named it.
+
+    Raises LaterVersionError for the note of a later release.
+    """
+    note = _NOTE.search(path, max(path.rfind("/"), 0))
+    try:
+        return () if note is None else _parse(note[1], note[2])
+    except PbioError as error:
+        raise error.at(file=path) from None
+
+
+@lru_cache(maxsize=256)
+def _parse(version: str, codes: str) -> tuple[pa.DataType, ...]:
+    FOLDER_TYPES.version_of({FOLDER_TYPES.key: int(version)})
+    types = [_TYPES.get(code) for code in codes.split("-")]
+    return () if None in types else tuple(types)

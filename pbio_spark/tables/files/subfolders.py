@@ -1,0 +1,85 @@
+"""The doubt about a subfolder that a read does not enter, although it would take files there."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from posixpath import splitext
+from typing import TYPE_CHECKING
+
+from ecode.support.remedies import Remedies, Remedy
+from pbio_spark.base.doubt_kinds import DoubtKind
+from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.errors import PbioError
+from pbio_spark.formats.ulog import ULOG_MAGIC
+from pbio_spark.storage.codecs import without_codec_suffix
+from pbio_spark.storage.compressed import decompressed
+from pbio_spark.storage.files import opened_in
+from pbio_spark.storage.globs import is_hidden
+from pbio_spark.storage.listing import SPACE, FolderTree, PathEntry
+from pbio_spark.storage.locations import full_path
+from pbio_spark.wire import MAGIC
+
+if TYPE_CHECKING:
+    from fsspec import AbstractFileSystem
+
+_OF_RECORDS = (".ffs", ".pbio", ".ulg")
+_SAMPLED = 16
+"""The most files of other suffixes that one listing opens, to see whether they have records."""
+
+
+def walk_subfolder(
+    tree: FolderTree, folder: PathEntry, mark: str | None, seen: set[str] | None = None
+) -> Iterator[PathEntry]:
+    """The files at and below a folder; or with a `mark`, the folders that have it, each with that file's version.
+
+    A folder is listed only when the files before it have been taken. One that cannot be listed has none.
+    """
+    seen = set() if seen is None else seen
+    if folder.version.identity and folder.version.identity in seen:
+        return
+    seen.add(folder.version.identity)
+    entries: dict[str, PathEntry] = {}
+    with suppress(FileNotFoundError, PbioError):
+        entries = tree.entries(folder.path)
+    if mark in entries:
+        yield PathEntry(folder.path, "folder", entries[mark].version)
+    elif SPACE not in entries:
+        shown = [entry for name, entry in sorted(entries.items()) if not is_hidden(name)]
+        yield from (entry for entry in shown if entry.kind == "file" and entry.version.size and mark is None)
+        for entry in (entry for entry in shown if entry.kind == "folder"):
+            yield from walk_subfolder(tree, entry, mark, seen)
+
+
+def make_record_test(fs: AbstractFileSystem) -> Callable[[PathEntry], bool]:
+    """Tells whether a file has records, by its suffix. The first file of an unknown suffix in a folder is opened."""
+    known: dict[tuple[str, str], bool] = {}
+
+    def has_records(file: PathEntry) -> bool:
+        suffix = splitext(without_codec_suffix(file.name))[1].lower()
+        if suffix in _OF_RECORDS:
+            return True
+        kind = file.path.rpartition("/")[0], suffix
+        if kind not in known and len(known) < _SAMPLED:
+            known[kind] = _has_magic(fs, file.path)
+        return known.get(kind, False)
+
+    return has_records
+
+
+def _has_magic(fs: AbstractFileSystem, path: str) -> bool:
+    size = max(len(MAGIC), len(ULOG_MAGIC))
+    with suppress(OSError, PbioError), opened_in(fs, path, [range(size)]) as stored:
+        return decompressed(stored, full_path(fs, path)).read(size).startswith((MAGIC, ULOG_MAGIC))
+    return False
+
+
+def doubt_subfolder(name: str) -> Doubt:
+    hint = Remedies(
+        Remedy("give {recursiveFileLookup}=true to read all folders, whose `k=v` names then make no columns"),
+        Remedy("give {recursiveFileLookup}=false to leave them out"),
+        "choose the files with a glob",
+        by="; or ",
+    )
+    reason = f"the subfolder {name!r} has files that the read would take, but only folders called `k=v` are entered"
+    return Doubt(DoubtKind.UNREAD_SUBFOLDER, reason, hint, outcome="They are left out")

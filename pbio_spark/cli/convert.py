@@ -243,7 +243,7 @@ def _is_parquet(path: str) -> bool:
 def _find_source(paths: Sequence[str], kind: FileKind, output: str) -> FileKind:
     """The kind of the input, by its names. Raises PBIO_BAD_OPTION unless it is one, and one side is records.
 
-    Raises PBIO_DELETED_ROWS for Parquet files that a Delta table has changed.
+    Raises PBIO_DELETED_ROWS for Parquet files that a Delta or Iceberg table has changed.
     """
     from pbio_spark.cli.from_json import is_lines
 

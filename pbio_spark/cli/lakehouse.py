@@ -1,7 +1,7 @@
 """Notices when `pbio convert` is given Parquet files of a Delta or Iceberg table.
 
 Such a table keeps the files of deleted and replaced rows, and only its log says which rows count. Delta's log is read,
-and a file with deleted rows is refused. Iceberg's manifests are Avro, which no dependency reads, so it gets a warning.
+and a file with deleted rows is refused. Of an Iceberg table all files are refused, unless it has no such rows.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.delta_log import LOG_FOLDER, DeltaLog, FileState
+from pbio_spark.cli.iceberg_metadata import METADATA_FOLDER, METADATA_SUFFIXES, has_only_current_rows
 from pbio_spark.storage.listing import folder_entries, map_requests
 from pbio_spark.storage.locations import for_reading, full_path, is_local, locate, protocols
 
@@ -27,27 +28,27 @@ log = logging.getLogger("pbio_spark.source.write")
 
 
 def check_table_files(files: Iterable[str]) -> None:
-    """Warn once of each table to which some Parquet files belong. Raises PBIO_DELETED_ROWS."""
+    """Check the tables to which some Parquet files belong, and warn once of each of Delta. Raises PBIO_DELETED_ROWS."""
     for fs, below in _group_by_folders(files):
         logs = map_requests(fs, partial(_list_names, fs, LOG_FOLDER), below)
-        metadata = map_requests(fs, partial(_list_names, fs, "metadata"), below)
+        metadata = map_requests(fs, partial(_list_names, fs, METADATA_FOLDER), below)
         claimed: set[str] = set()
         # In reverse order, a table comes before one that has it in its folder.
         for folder, log_names, metadata_names in sorted(zip(below, logs, metadata, strict=True), reverse=True):
-            is_iceberg = any(name.endswith((".metadata.json", ".metadata.json.gz")) for name in metadata_names)
+            is_iceberg = any(name.endswith(METADATA_SUFFIXES) for name in metadata_names)
             if not (log_names or is_iceberg):
                 continue
             paths = [path for path in below[folder] if path not in claimed]
             claimed.update(paths)
             if paths and log_names:
                 _check_delta(fs, folder, log_names, paths)
-            elif paths:
-                log.warning(
-                    "%s is an Iceberg table, whose Parquet files may hold deleted or replaced rows; for the table's "
-                    "rows, read it with Spark, and write it with format('pbio')",
-                    full_path(fs, folder),
-                    extra={"code": "PBIO_DELETED_ROWS"},
+            elif paths and not has_only_current_rows(fs, folder, metadata_names):
+                reason = "the Parquet files of this Iceberg table may hold deleted or replaced rows"
+                hint = (
+                    "for the table's rows, load it with pyiceberg and use pbio.write(table.scan().to_arrow(), OUTPUT); "
+                    "or read it with Spark, and write it with format('pbio')"
                 )
+                raise PbioError("PBIO_DELETED_ROWS", reason, file=full_path(fs, folder), hint=hint)
 
 
 def _group_by_folders(files: Iterable[str]) -> Iterator[tuple[AbstractFileSystem, dict[str, list[str]]]]:

@@ -8,7 +8,7 @@ from dataclasses import replace
 from functools import cached_property
 
 from ecode.support.remedies import Remedies, Remedy
-from pbio_spark.base.doubts import HeldDoubt, hold_doubts
+from pbio_spark.base.doubts import HeldDoubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.globs import is_glob
 from pbio_spark.storage.locations import for_reading, full_path, locate, real_path
@@ -16,6 +16,7 @@ from pbio_spark.tables.file_stream.kept_headers import KeptHeaders
 from pbio_spark.tables.file_stream.progress import Progress
 from pbio_spark.tables.file_stream.stat import FileStat, key_of, stat_files
 from pbio_spark.tables.files.raw import list_by_paths
+from pbio_spark.tables.files.subfolders import warning_once
 from pbio_spark.tables.options.options import Options
 
 EARLIER_ROOTS = 4
@@ -83,15 +84,12 @@ class Folders:
             return path in absent
 
         try:
-            with hold_doubts() as held:
+            with warning_once(self._warned):
                 stats = stat_files(list_by_paths(self._paths, self._options, may_be_gone))
         except PbioError as error:
             if error.code == "PBIO_PATH_NOT_FOUND" and keys:
                 error.hint = RETURNS
             raise
-        for doubt in (doubt for doubt in held if doubt not in self._warned):
-            self._warned.add(doubt)
-            doubt.warn()
         for path in sorted(absent - self.absent):
             log.warning("%s is gone: waiting for it to return", path, extra={"code": "PBIO_PATH_NOT_FOUND"})
         self.absent = frozenset(absent)

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from posixpath import splitext
 from typing import TYPE_CHECKING
 
 from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.doubts import Doubt, HeldDoubt, hold_doubts
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.ulog import ULOG_MAGIC
 from pbio_spark.storage.codecs import without_codec_suffix
@@ -83,3 +83,13 @@ def doubt_subfolder(name: str) -> Doubt:
     )
     reason = f"the subfolder {name!r} has files that the read would take, but only folders called `k=v` are entered"
     return Doubt(DoubtKind.UNREAD_SUBFOLDER, reason, hint, outcome="They are left out")
+
+
+@contextmanager
+def warning_once(warned: set[HeldDoubt]) -> Iterator[None]:
+    """For a listing of a stream, which meets the same subfolder in each trigger."""
+    with hold_doubts() as held:
+        yield
+    for doubt in (doubt for doubt in held if doubt not in warned):
+        warned.add(doubt)
+        doubt.warn()

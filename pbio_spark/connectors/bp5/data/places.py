@@ -51,7 +51,10 @@ def place_blocks(blocks: Blocks, steps: Sequence[Step], folder: str) -> Places:
                 variable=blocks.variable.name,
                 code="PBIO_UNSUPPORTED_BP5",
             )
-            error.hint = "read the statistics with rows=blocks and columns=step,variable,min,max"
+            error.hint = (
+                "name the other variables with the option variables; or read the statistics with rows=blocks and "
+                "columns=step,variable,min,max"
+            )
             raise error
         raise fail(block, f"a block has {blocks.stored[block]} bytes at location {blocks.location[block]}")
     cuts = _by_step(blocks.step)

@@ -62,6 +62,7 @@ class Variable(NamedTuple):
         type: a code of `NAMES`.
         size: of an element, in bytes; 0 for strings.
         structure: of an array of structures the ID of their format.
+        is_derived: whether ADIOS2 has computed it from others. Its values may then not be stored.
     """
 
     name: str
@@ -69,6 +70,7 @@ class Variable(NamedTuple):
     type: int
     size: int
     structure: bytes = b""
+    is_derived: bool = False
 
     @property
     def is_array(self) -> bool:
@@ -88,7 +90,7 @@ def field_to_variable(name: str, ffs_type: str, size: int) -> Variable:
     Raises PBIO_BAD_BP5, and PBIO_UNSUPPORTED_BP5 for fields of early BP5.
 
     >>> field_to_variable("BPg_a b", "integer", 4)
-    Variable(name='a b', shape=<Shape.VALUE: 'global value'>, type=3, size=4, structure=b'')
+    Variable(name='a b', shape=<Shape.VALUE: 'global value'>, type=3, size=4, structure=b'', is_derived=False)
     >>> field_to_variable("BPG_8_10_x", "MetaArrayMM8", 64).type_name
     'double'
     """
@@ -115,7 +117,7 @@ def field_to_variable(name: str, ffs_type: str, size: int) -> Variable:
         raise PbioError(
             "PBIO_BAD_BP5", f"an array has elements of type {code} with {size} bytes", field=name, hint=VERIFY
         )
-    return Variable(rest_of, shape, code, size)
+    return Variable(rest_of, shape, code, size, is_derived=name[3] == "-")
 
 
 _KINDS = {"integer": 0, "unsigned integer": 4}

@@ -55,14 +55,14 @@ def read_block_rows(part: DatasetPart, wanted: Bp5ReadPlan) -> Iterator[pa.Recor
 def _tolerant(
     part: DatasetPart, wanted: Bp5ReadPlan, folder: DatasetFolder, steps: Sequence[Step]
 ) -> Iterator[pa.RecordBatch]:
-    tells, flatten = wanted.mode == "PERMISSIVE" and part.is_first_share, part.dataset.index.header.flatten
+    flatten = part.dataset.index.header.flatten
     try:
         located = part.dataset.locate(folder, steps)
     except PbioError as error:
         for some in (parts := apart(error, steps, flatten=flatten, fails=wanted.fails)):
             yield from _tolerant(part, wanted, folder, some)
-        if tells and not parts:
-            yield finish({}, [steps[0]], part, wanted, [error])
+        if not parts:
+            yield from _damage(part, wanted, steps[0], error)
         return
     found, errors = list[Blocks](), list[PbioError]()
     for name in wanted.variables:
@@ -77,10 +77,18 @@ def _tolerant(
             continue
         if blocks is not None:
             found.append(blocks)
-    if tells:
-        yield from (finish({}, [steps[0]], part, wanted, [error]) for error in errors)
+    for failure in errors:
+        yield from _damage(part, wanted, steps[0], failure)
     for blocks in _of_share(found, located, part):
         yield from _rows(part, wanted, folder, located, blocks)
+
+
+def _damage(part: DatasetPart, wanted: Bp5ReadPlan, step: Step, error: PbioError) -> Iterator[pa.RecordBatch]:
+    """The row of an error in the metadata, if `mode` wants one. All shares of a step meet that error."""
+    if part.is_first_share:
+        wanted.log_dropped(part.dataset.path, step, error)
+        if wanted.mode == "PERMISSIVE":
+            yield finish({}, [step], part, wanted, [error])
 
 
 def _of_share(found: Sequence[Blocks], located: Located, part: DatasetPart) -> Sequence[Blocks]:
@@ -136,6 +144,8 @@ def _batch(
                 if one.variable not in VALUES
             }
             yield finish(columns, steps, part, wanted, [error])
+        else:
+            wanted.log_dropped(part.dataset.path, steps[0], error)
         return
     yield finish(columns, steps, part, wanted)
 

@@ -97,6 +97,7 @@ def _see_one(
     try:
         _see(seen, part.dataset.locate(folder, [step]))
     except PbioError as error:
+        wanted.log_dropped(part.dataset.path, step, error)
         if wanted.mode == "PERMISSIVE":
             yield finish({}, [step], part, wanted, [error])
 
@@ -138,6 +139,7 @@ def read_attributes(part: DatasetPart, wanted: Bp5ReadPlan) -> Iterator[pa.Recor
             except PbioError as error:
                 if wanted.fails(error):
                     raise
+                wanted.log_dropped(part.dataset.path, step, error)
                 if wanted.mode == "PERMISSIVE":
                     yield finish({}, [step], part, wanted, [error])
                 continue

@@ -167,6 +167,13 @@ class Bp5ReadPlan:
             return False
         return True
 
+    def log_dropped(self, path: str, step: Step, error: PbioError) -> None:
+        """Log, once for each step, that `mode` leaves out the rows which an error has cost."""
+        subject = f"mode leaves out rows of step {step.number} of {path}"
+        if self.mode == "DROPMALFORMED" and subject not in self._warnings:
+            self._warnings.add(subject)
+            log.warning("%s: %s", subject, error, extra={"code": error.code})
+
     @cached_property
     def _warnings(self) -> set[str]:
         """Hold the warnings that were given. A reader meets an error again when it retries the steps one by one."""

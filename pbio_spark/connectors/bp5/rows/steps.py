@@ -67,7 +67,7 @@ class _Reader:
                 return
             if self.wanted.fails(error):
                 raise
-            yield from self._one_by_one(np.arange(len(self.steps)))
+            yield from self._one_by_one(np.arange(len(self.steps)), error)
             return
         for chosen in self._cut(stacks, rows):
             try:
@@ -75,7 +75,7 @@ class _Reader:
             except PbioError as error:
                 if self.wanted.fails(error):
                     raise
-                yield from self._one_by_one(chosen)
+                yield from self._one_by_one(chosen, error)
 
     def _rows(self, located: Located) -> Int64s:
         """The wanted rows."""
@@ -149,13 +149,15 @@ class _Reader:
     def _steps_of(self, rows: Int64s) -> Sequence[Step]:
         return [self.steps[row] for row in rows.tolist()]
 
-    def _one_by_one(self, rows: Int64s) -> Iterator[pa.RecordBatch]:
+    def _one_by_one(self, rows: Int64s, error: PbioError) -> Iterator[pa.RecordBatch]:
         """The same rows, each separately, to isolate damage."""
         if not self.is_one:
             for row in rows.tolist():
                 yield from _Reader(self.part, self.wanted, self.folder, (self.steps[row],)).batches()
         elif self.wanted.mode == "PERMISSIVE":
             yield self._damaged()
+        else:
+            self.wanted.log_dropped(self.folder.path, self.steps[0], error)
 
     def _damaged(self) -> pa.RecordBatch:
         """The row of a bad step: its sound values, and everything that is wrong."""

@@ -18,6 +18,7 @@ from pbio_spark.connectors.bp5.dataset import Dataset
 from pbio_spark.connectors.bp5.errors import bad
 from pbio_spark.connectors.bp5.folder import DatasetFolder
 from pbio_spark.connectors.bp5.meta.attributes import DatasetAttribute
+from pbio_spark.connectors.bp5.meta.blocks import NOT_STORED, read_blocks
 from pbio_spark.connectors.bp5.meta.index import Step
 from pbio_spark.connectors.bp5.meta.metadata import Located
 from pbio_spark.connectors.bp5.meta.scalars import lowest, read_scalars
@@ -48,6 +49,7 @@ class Survey:
         changed: of the attributes that had several values, each value and the step from which it holds.
         first: by variable, the number of the first step that has it.
         units: by variable, each value that its `unitSI` had, and the step that set it.
+        valued: the variables that may have stored values. A derived one may have only statistics, or an expression.
         errors: what is wrong with steps that were left out.
     """
 
@@ -57,6 +59,7 @@ class Survey:
     changed: dict[str, list[tuple[int, Any]]] = field(default_factory=dict)
     first: dict[str, int] = field(default_factory=dict)
     units: dict[str, list[tuple[int, Any]]] = field(default_factory=dict)
+    valued: set[str] = field(default_factory=set)
     errors: list[PbioError] = field(default_factory=list)
 
     def history(self, attribute: str) -> list[tuple[int, Any]]:
@@ -123,7 +126,8 @@ def halves(error: PbioError, steps: Sequence[Step], *, flatten: bool) -> list[Se
 def _take_types(found: Survey, folder: DatasetFolder, steps: Sequence[Step], *, strict: bool) -> None:
     """Note the variables. Damage costs only the step that has it."""
     try:
-        seen = list(_types(found.dataset.locate(folder, steps), None if strict or len(steps) > 1 else found.errors))
+        located = found.dataset.locate(folder, steps)
+        seen = list(_types(located, None if strict or len(steps) > 1 else found.errors))
     except PbioError as error:
         if strict:
             raise
@@ -137,6 +141,16 @@ def _take_types(found: Survey, folder: DatasetFolder, steps: Sequence[Step], *, 
         known = found.types.setdefault(variable.name, [])
         if (variable, dimensions) not in known:
             known.append((variable, dimensions))
+        if variable.name not in found.valued and (not variable.is_derived or _has_values(located, variable.name)):
+            found.valued.add(variable.name)
+
+
+def _has_values(located: Located, name: str) -> bool:
+    try:
+        blocks = read_blocks(located, name, None, column_major=False)
+    except PbioError:  # reading the variable reports it
+        return True
+    return blocks is not None and bool((blocks.location != NOT_STORED).any())
 
 
 def _types(located: Located, errors: list[PbioError] | None) -> Iterator[tuple[Variable, int, int]]:

@@ -11,6 +11,7 @@ from functools import partial
 import pyarrow as pa
 
 from pbio_spark.base.checkpoint_hints import RENEW_TOGETHER
+from pbio_spark.base.doubts import HeldDoubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.data.places import place_blocks, subfile_name
 from pbio_spark.connectors.bp5.dataset import Dataset
@@ -35,7 +36,8 @@ from pbio_spark.connectors.bp5.table.units import SeenUnits
 from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.tables.base import Follower, Offset, Task, TriggerLimits
 from pbio_spark.tables.files.listing import ListedFile
-from pbio_spark.tables.files.partitions import partition_values
+from pbio_spark.tables.files.partitions import FolderSpellings, partition_values
+from pbio_spark.tables.files.subfolders import warning_once
 
 PAUSE = 0.1
 """How long an idle stream waits between checks, since Spark asks all the time."""
@@ -53,6 +55,7 @@ class FolderFollower(Follower):
         self._fixed: dict[str, int] | None = None
         """The final numbers of steps, once folders are considered complete."""
         self._units: SeenUnits | None = None
+        self._warned: set[HeldDoubt] = set()
 
     def initial_offset(self) -> Offset:
         at = self._options.starting_step
@@ -69,7 +72,8 @@ class FolderFollower(Follower):
         return progress_to_json(by_path)
 
     def stop_growing(self) -> None:
-        files = list_datasets(self._paths, self._options, lambda path: True)
+        with warning_once(self._warned):
+            files = list_datasets(self._paths, self._options, lambda path: True)
         self._fixed = {file.path: len(known[1]) for file in files if (known := self._whole(file)) is not None}
 
     def latest_offset(self, start: Offset, limits: TriggerLimits) -> Offset:
@@ -126,7 +130,9 @@ class FolderFollower(Follower):
         replaced."""
         after = dict(start)
         steps_left, bytes_left = max_steps, max_bytes
-        for file in self._files(start):
+        files = self._files(start)
+        FolderSpellings(self._schema, is_inferred=False).check(file.partition for file in files)
+        for file in files:
             known = self._whole(file)
             if known is None:
                 continue
@@ -164,7 +170,8 @@ class FolderFollower(Follower):
         return with_steps
 
     def _files(self, start: Progress) -> list[ListedFile]:
-        return list_datasets(self._paths, self._options, lambda path: bool(start) or is_pattern(path))
+        with warning_once(self._warned):
+            return list_datasets(self._paths, self._options, lambda path: bool(start) or is_pattern(path))
 
     def _whole(self, file: ListedFile) -> tuple[Dataset, tuple[Step, ...]] | None:
         """A dataset and its complete steps; None if it has no header yet."""

@@ -31,9 +31,15 @@ from pbio_spark.connectors.bp5.table.scan import DatasetScan, Scanned, is_ignore
 from pbio_spark.connectors.bp5.table.selection import scan_to_where
 from pbio_spark.connectors.bp5.table.series import check_records, series_fields, series_kinds, with_free_names
 from pbio_spark.connectors.bp5.table.units import SeenUnits
+from pbio_spark.engine.pushdown.predicates import TRUE
 from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.tables.base import PARTITION_BYTES
-from pbio_spark.tables.files.partitions import infer_partition_columns, partition_values, with_tested_folders
+from pbio_spark.tables.files.partitions import (
+    infer_partition_columns,
+    partition_values,
+    refuse_merged_folders,
+    with_tested_folders,
+)
 from pbio_spark.tables.query.request import check_special, options_to_pushdown
 from pbio_spark.tables.query.schema import check_names
 from pbio_spark.tables.task_sizes import pack_in_order
@@ -69,6 +75,8 @@ def _all_columns(scan: DatasetScan) -> pa.Schema:
     names = list(dict.fromkeys(name for surveyed in surveys for name in surveyed.types))
     if options.variables:
         names = list(dict.fromkeys(resolve(options.variables, names, options, is_stream=False).values()))
+    else:
+        names = [name for name in names if any(name in surveyed.valued for surveyed in surveys)]
     fields = columns_of(surveys, names, options.unsigned_long_as, scaled=options.apply_unit_si)
     fields = [pa.field(options.step_column, pa.int64()), *fields]
     return with_special_columns(fields, scan)
@@ -307,6 +315,7 @@ def plan_parts(scan: DatasetScan, wanted: Bp5ReadPlan, seen: SeenUnits) -> list[
 
     Small ones share a part. Their units are added to those `seen`. Raises what `SeenUnits.report` raises.
     """
+    refuse_merged_folders(scan.files, wanted.schema, wanted.pushdown.predicate if wanted.pushdown else TRUE)
     partitions = [partition_values(scanned.file, wanted.partition_columns, wanted.schema) for scanned in scan.datasets]
     pruned = (
         replace(scanned, steps=wanted_steps(scanned, wanted, partition))

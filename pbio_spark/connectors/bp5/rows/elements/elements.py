@@ -75,16 +75,19 @@ def _tolerant(
         parts = apart(error, steps, flatten=part.dataset.index.header.flatten, fails=wanted.fails)
         for some in parts:
             yield from _tolerant(part, wanted, folder, some, counted)
-        if not parts and wanted.mode == "PERMISSIVE" and part.is_first_share:
-            yield _damage(part, wanted, steps[0], error)
+        if not parts and part.is_first_share:
+            yield from _damage(part, wanted, steps[0], error)
         return
     yield from rows.batches()
 
 
-def _damage(part: DatasetPart, wanted: Bp5ReadPlan, step: Step, error: PbioError) -> pa.RecordBatch:
-    columns = {column.name: pa.nulls(1, wanted.schema.field(column.name).type) for column in wanted.columns}
-    columns |= {name: pa.nulls(1, wanted.schema.field(name).type) for name in wanted.index_columns}
-    return finish(columns, [step], part, wanted, [error])
+def _damage(part: DatasetPart, wanted: Bp5ReadPlan, step: Step, error: PbioError) -> Iterator[pa.RecordBatch]:
+    """The row of an error, if `mode` wants one."""
+    wanted.log_dropped(part.dataset.path, step, error)
+    if wanted.mode == "PERMISSIVE":
+        columns = {column.name: pa.nulls(1, wanted.schema.field(column.name).type) for column in wanted.columns}
+        columns |= {name: pa.nulls(1, wanted.schema.field(name).type) for name in wanted.index_columns}
+        yield finish(columns, [step], part, wanted, [error])
 
 
 class _Rows:
@@ -122,8 +125,8 @@ class _Rows:
             except PbioError as error:
                 if self.wanted.fails(error):
                     raise
-                if self.wanted.mode == "PERMISSIVE" and self.part.is_first_share:
-                    yield _damage(self.part, self.wanted, self.steps[row], error)
+                if self.part.is_first_share:
+                    yield from _damage(self.part, self.wanted, self.steps[row], error)
                 continue
             boxes = [(unit, box) for unit in units for box in cut(unit.shape, self._most(unit))]
             for unit, box in share_of(boxes, self.part.share):
@@ -258,8 +261,7 @@ class _Rows:
             at_step(error, self.steps[unit.row].number)
             if self.wanted.fails(error):
                 raise error.at(file=self.folder.path) from None
-            if self.wanted.mode == "PERMISSIVE":
-                yield _damage(self.part, self.wanted, self.steps[unit.row], error)
+            yield from _damage(self.part, self.wanted, self.steps[unit.row], error)
             return
         if columns is None:
             return

@@ -72,6 +72,7 @@ def _damage(part: DatasetPart, iteration: Iteration, wanted: Bp5ReadPlan, error:
     """The row of an error, which says what iteration it is in, if `mode` wants one."""
     if wanted.fails(error):
         raise error.at(file=part.dataset.path) from None
+    wanted.log_dropped(part.dataset.path, part.steps[-1], error)
     if wanted.mode == "PERMISSIVE":
         known = {name: one for name, one in iteration.added.items() if isinstance(one, Repeated)}
         columns = {

@@ -1,4 +1,4 @@
-"""`pbio convert` gives no rows that a Delta table has deleted, and warns of Delta's and Iceberg's files."""
+"""`pbio convert` gives no rows that a Delta or Iceberg table has deleted, and warns of Delta's files."""
 
 import json
 import re
@@ -118,9 +118,28 @@ def test_a_table_inside_another_goes_by_its_own_log(convert, tmp_path):
 
 
 @pytest.mark.parametrize(("name", "is_table"), [("v1.metadata.json", True), ("notes.json", False)])
-def test_files_below_an_iceberg_table_warn(convert, tmp_path, name, is_table):
+def test_files_below_unreadable_metadata_of_iceberg_are_refused(convert, tmp_path, name, is_table):
     pq.write_to_dataset(pa.table({"n": [1], "k": [1]}), tmp_path / "t/data", ["k"])
     (tmp_path / "t/metadata").mkdir()
     (tmp_path / "t/metadata" / name).write_text("{}")
     numbers, message = convert(tmp_path / "t/data/k=1")
-    assert (numbers, "Iceberg" in message) == ([1], is_table)
+    assert (numbers, "Iceberg" in message) == (None if is_table else [1], is_table)
+
+
+@pytest.mark.more
+def test_an_iceberg_table_converts_until_rows_are_deleted(convert, tmp_path):
+    from pyiceberg.catalog import load_catalog
+
+    catalog = load_catalog("lake", uri=f"sqlite:///{tmp_path}/catalog.db", warehouse=f"file://{tmp_path}")
+    catalog.create_namespace("db")
+    table = catalog.create_table("db.t", pa.schema({"n": pa.int64()}))
+    for numbers in ([1, 2], [3]):
+        table.append(pa.table({"n": numbers}))
+    data = f"{table.location().removeprefix('file://')}/data"
+    assert convert(data) == ([1, 2, 3], "")
+    table.delete("n = 1")
+    numbers, message = convert(data)
+    assert (numbers, "pbio.write(table.scan().to_arrow()" in message) == (None, True)
+    pb.write(table.scan().to_arrow(), tmp_path / "rows")
+    assert sorted(pb.read_arrow(tmp_path / "rows")["n"].to_pylist()) == [2, 3]
+    catalog.close()

@@ -29,6 +29,7 @@ IS_SINCE_1_3 = IS_SINCE_1_2 and find_spec("morph.planning.pins") is not None
 IS_SINCE_1_4 = find_spec("pbio_spark.formats.versioning") is not None
 IS_SINCE_1_7 = hasattr(pbio_spark, "CodedError")
 IS_SINCE_1_8 = IS_SINCE_1_7 and find_spec("pbio_spark.tables.file_stream.forgotten") is not None
+IS_SINCE_2_0 = IS_SINCE_1_8 and find_spec("pbio_spark.tables.files.folder_types") is not None
 ROOT = "@ROOT@"
 """Stands for the folder of the data in the offsets of streams."""
 
@@ -282,6 +283,12 @@ def store_returned(root):
     channel.submit(meters(3, 4))
 
 
+def store_folder_types(root):
+    """Since 2.0: the types of partitions, in the names of files."""
+    rows = pa.table({"n": [1], "fw": ["1.10"], "day": pa.array([3], pa.int8())})
+    pbio_spark.write(rows, root / "firmwares", partitionColumns="fw,day")
+
+
 def store_union(root):
     """Since 1.4: the offset of a stream of several channels, which has the version of each column."""
     from pyspark.sql import SparkSession
@@ -340,5 +347,7 @@ if __name__ == "__main__":
         store_fee(Path(sys.argv[1]))
     if IS_SINCE_1_8:
         store_forgotten(Path(sys.argv[1]))
+    if IS_SINCE_2_0:
+        store_folder_types(Path(sys.argv[1]))
     if not IS_FIRST_RELEASE:
         store_in_kafka(Path(sys.argv[1]), sys.argv[2])

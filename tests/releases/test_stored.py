@@ -32,6 +32,7 @@ from tests.releases.store import (
     store_evolution,
     store_fee,
     store_finite,
+    store_folder_types,
     store_origin,
     store_returned,
     store_skipped,
@@ -68,6 +69,16 @@ def test_a_stored_default_of_a_decimal_keeps_its_fraction(root):
     pbio.write(pa.table({"id": [2]}), root / "later.ffs", writeFormat=sale)
     assert [str(row["fee"]) for row in pbio.read([root / "fee.ffs", root / "later.ffs"])] == ["0.25", "1.50"]
     assert b'{"version":4' in sale.body
+
+
+@since("2.0", store_folder_types)
+def test_partitions_keep_their_types(root):
+    rows = pbio.read_arrow(root / "firmwares")
+    assert (rows.to_pylist(), rows["day"].type) == ([{"n": 1, "fw": "1.10", "day": 3}], pa.int8())
+    (file,) = root.glob("firmwares/*/*/*.ffs")
+    file.rename(file.with_name(file.name.replace(".k1-", ".k2-")))
+    with pytest.raises(pbio.PbioError, match=UPGRADE):
+        pbio.read_arrow(root / "firmwares")
 
 
 @pytest.mark.more

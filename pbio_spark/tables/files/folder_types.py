@@ -21,6 +21,12 @@ from pbio_spark.base.stored_formats import FOLDER_TYPES
 
 _TYPES = {"s": pa.string(), "d": pa.date32(), "i8": pa.int8(), "i16": pa.int16(), "i32": pa.int32(), "i64": pa.int64()}
 _NOTE = re.compile(r"(?:\A|/)part-[0-9a-f-]+\.k([1-9]\d*)-([^./]+)\.ffs(?:\.\w+)?\Z")
+_UNNOTED = re.compile(r"/part-(\d{8}-)?\d{5}-[0-9a-f]{8}[0-9a-f-]*\.ffs(\.\w+)?\Z")
+
+
+def is_of_earlier_release(path: str) -> bool:
+    """Whether a file in a `k=v` folder has the name that releases up to 1.8.0 gave it, without a note."""
+    return _UNNOTED.search(path, max(path.rfind("/"), 0)) is not None
 
 
 def types_to_note(types: Iterable[pa.DataType]) -> str:

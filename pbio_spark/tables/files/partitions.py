@@ -26,7 +26,7 @@ from pbio_spark.engine.columns import exactly, text_to_number
 from pbio_spark.engine.pushdown.predicates import FALSE, TRUE, Path, Predicate, conditions
 from pbio_spark.engine.pushdown.pruning import assuming
 from pbio_spark.formats.arrow.type_names import name_column_type
-from pbio_spark.tables.files.folder_types import name_to_types
+from pbio_spark.tables.files.folder_types import is_of_earlier_release, name_to_types
 from pbio_spark.tables.files.listing import ListedFile
 
 _INTEGER = re.compile(r"[+-]?\d{1,38}", re.ASCII)
@@ -63,13 +63,14 @@ def partition_schema(files: Sequence[ListedFile], infers_types: bool = True) -> 
         return pa.schema([])
     if not infers_types:
         return pa.schema([(name, pa.string()) for name, _ in files[0].partition])
-    folders = set(_list_folders(files))
-    return pa.schema(
-        [
-            (name, _type_of({(text, noted) for key, text, noted in folders if key == name}))
-            for name, _ in files[0].partition
-        ]
-    )
+    folders, columns = set(_list_folders(files)), []
+    has_earlier = bool(folders) and any(is_of_earlier_release(file.path) for file in files)
+    for name, _ in files[0].partition:
+        own = {(text, noted) for key, text, noted in folders if key == name}
+        if has_earlier and not any(noted == pa.string() and loses_spelling(name, text or "") for text, noted in own):
+            own = {(text, None) for text, _ in own}  # An append keeps the type that the table's readers have had.
+        columns.append((name, _type_of(own)))
+    return pa.schema(columns)
 
 
 def _list_folders(files: Iterable[ListedFile]) -> Iterator[tuple[str, str | None, pa.DataType | None]]:

@@ -16,7 +16,6 @@ from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files.partitions import folder_names, may_have_rows
 from pbio_spark.tables.files.planning import FileScan
 from pbio_spark.tables.options.options import Options, tolerates_tail
-from pbio_spark.tables.query.left_fields import find_left_fields
 
 
 class ReadListing(msgspec.Struct, frozen=True):
@@ -67,6 +66,8 @@ class ReadListing(msgspec.Struct, frozen=True):
 def scan_to_listing(
     paths: Sequence[str], began: float, scan: FileScan, plan: ReadPlan, is_of_table: bool
 ) -> ReadListing:
+    from pbio_spark.tables.query.left_fields import find_left_fields  # which writes do not need
+
     options, real = scan.options, list(map(str, real_paths(file.path for file in scan.files)))
     is_of_table = is_of_table and not (options.columns or options.transform)
     has_chosen_columns = not is_of_table and (options.merge_schema or plan.wording.is_projection)

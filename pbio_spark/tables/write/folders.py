@@ -14,8 +14,7 @@ import pyarrow.compute as pc
 from ecode.support.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.values.python_rows import check_years
-from pbio_spark.storage.globs import is_hidden
-from pbio_spark.tables.files.folder_types import name_to_types, types_to_note
+from pbio_spark.tables.files.folder_types import types_to_note
 from pbio_spark.tables.files.listing import NULL_PARTITION, ListedFile, unescape_name
 from pbio_spark.tables.files.partitions import partition_schema, partition_value
 
@@ -57,18 +56,10 @@ class FolderColumns:
         return types_to_note(column.type for column in self.columns)
 
     def with_spellings(self, files: Iterable[str]) -> Self:
-        """The same columns, whose rows go to the folders of some files if these have their values.
-
-        A folder that was written as text has no number as its value.
-        """
+        """The same columns, whose rows go to the folders of some files if these have their values."""
         spellings: dict[str, dict[str, None]] = {}
-        depth = len(self.names)
-        data = (file for file in files if depth and not is_hidden(file.rpartition("/")[2]))
-        found = {(tuple(file.split("/")[-1 - depth : -1]), name_to_types(file)) for file in data}
-        for path, noted in sorted(found, key=str):
-            are_text = [type_ == pa.string() for type_ in (*(None,) * depth, *noted)[-depth:]]
-            levels = zip(path, self.columns, are_text, strict=False)
-            plain = [level if is_text else _normalize(level, column) for level, column, is_text in levels]
+        for path in sorted({tuple(file.split("/")[-1 - len(self.names) : -1]) for file in files}):
+            plain = list(map(_normalize, path, self.columns))
             for end in range(1, len(plain) + 1):
                 spellings.setdefault("/".join(plain[:end]), {})["/".join(path[:end])] = None
                 spellings.setdefault(plain[end - 1], {})[path[end - 1]] = None

@@ -286,8 +286,9 @@ class WriteJob:
                 return replaced
             refuse_other_columns(fs, root, self.folders.names, without=replaced)
         # Planning did not know which files remain.
-        files = files_there(self.path, {full_path(fs, path) for path in replaced})
-        self.folders.refuse_other_types(files, self.path)
+        present, gone = files_there(self.path), {full_path(fs, path) for path in replaced}
+        files = [file for file in present if file.path not in gone]
+        self.folders.refuse_other_types(files if folders is None else present, self.path)  # 2134 is not "02134"
         if self.options.write_format is None:
             target = read_target(WriteMode.REPLACE_SOME, self.path, files, self.options, self.folders.rest)
             names = sorted({form.name for form in target.stored})

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
@@ -30,17 +30,12 @@ _NEWEST = 3
 """How many of the newest files are asked for the origin, beside the oldest. Each tagged write repeats all of it."""
 
 
-def files_there(path: str, without: Collection[str] = ()) -> list[ListedFile]:
-    """The files that a query of a folder reads; none if it is missing, or unreadable as a whole.
-
-    Args:
-        without: paths of files to ignore.
-
-    """
+def files_there(path: str) -> list[ListedFile]:
+    """The files that a query of a folder reads; none if it is missing, or unreadable as a whole."""
     if not is_there(path):
         return []
     try:
-        return [file for file in list_files((path,), Options(recursive_file_lookup=False)) if file.path not in without]
+        return list_files((path,), Options(recursive_file_lookup=False))
     except PbioError as error:
         if error.code not in ("PBIO_CHANNEL_SPACE", "PBIO_BAD_PARTITIONS", "PBIO_NOT_FFS"):
             raise

@@ -71,7 +71,7 @@ def refuse_unread_folders(
 
 
 def _unread_to_error(what: str, path: str, hint: str, form: Format | None = None) -> PbioError:
-    title = form and f"{form.name} ({form.id.hex()})"
+    title = None if form is None else f"{form.name} ({form.id.hex()})"
     reason = f"the overwrite would erase {what}; nothing was written or removed"
     return PbioError("PBIO_OVERWRITES_ITSELF", reason, file=path, format=title, hint=hint)
 
@@ -87,7 +87,7 @@ def _check_format(form: Format, path: str, reads: Sequence[ReadListing]) -> None
     lacking = [read.formats.get(key, []) for read in taking if path not in read.filtered]
     if not (fields := [name for name in lacking[0] if all(name in own for own in lacking)]):
         return
-    hint: str = Remedy(
+    hint = Remedy(
         "read a version that has all fields, with {readerFormat}; if there is none, append the records of each "
         "{formatId} to a new folder"
     )

@@ -48,6 +48,7 @@ class World(RandomFolder):
         for name in ("ignoreMissingFiles", "ignoreCorruptFiles", "recursiveFileLookup"):
             if roll() < 0.5:
                 options[name] = roll() < 0.7
+        options.setdefault("recursiveFileLookup", False)  # or a subfolder is a doubt
         if roll() < 0.3:
             options["pathGlobFilter"] = self.random.choice(["*.ffs", "*.ffs", "[a-c]*", "a*", "b*", "*1*"])
         for name in ("modifiedAfter", "modifiedBefore"):

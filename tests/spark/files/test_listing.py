@@ -35,7 +35,7 @@ def names(folder: Path, *paths: str, **options: object) -> list[str]:
 def test_a_folder(folder: Path) -> None:
     (folder / "day=1" / "d.ffs").unlink()
     (folder / "_k=2" / "e.ffs").unlink()
-    assert names(folder, "") == ["a.ffs", "b.ffs"]
+    assert names(folder, "", recursive_file_lookup=False) == ["a.ffs", "b.ffs"]
 
 
 def test_recursive(folder: Path) -> None:

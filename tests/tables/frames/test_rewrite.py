@@ -15,6 +15,12 @@ def add(path, numbers, days, **options):
     pbio.write(pa.table({"n": numbers, "day": days}), path, **{"mode": "append", "partitionColumns": "day", **options})
 
 
+def land(path, folder, number):
+    """A file of another program, which does not say the types of its folders."""
+    (path / folder).mkdir(parents=True, exist_ok=True)
+    log(path / folder / f"{number}.ffs", number)
+
+
 def read(path, **options):
     return sorted(pbio.read_arrow(path, **options)["n"].to_pylist())
 
@@ -32,17 +38,19 @@ def log(path, number, name="record"):
 def test_files_that_arrive_after_the_read_stay(tmp_path, caplog, mode, left):
     add(tmp_path, [1, 2], [1, 2])
     rows = pbio.scan(tmp_path, predicate="day >= 2")
-    add(tmp_path, [3, 4, 5], [1, 2, 3], checksums=True)
+    before = set(tmp_path.rglob("*.outline"))
+    add(tmp_path, [3, 4, 5], [1, 2, 3])
+    sidecars = set(tmp_path.rglob("*.outline")) - before
     pbio.write(rows, tmp_path, mode="overwrite", partitionOverwriteMode=mode)
-    assert (read(tmp_path), len(list(tmp_path.rglob("*.outline"))), caplog.messages) == (left, 3, [])
+    assert (read(tmp_path), caplog.messages) == (left, [])
+    assert [sidecar.exists() for sidecar in sidecars] == [True] * 3
 
 
 @pytest.mark.parametrize(("below", "options"), [("", {"pathGlobFilter": "a*"}), ("a*", {}), ("a1.ffs", {})])
-def test_files_that_the_read_leaves_out_go_unless_they_are_new(tmp_path, below, options):
+def test_files_that_the_read_leaves_out_stay_if_they_are_new(tmp_path, below, options):
     (table := tmp_path / "table").mkdir()
     (link := tmp_path / "link").symlink_to(table)
     log(table / "a1.ffs", 1)
-    log(table / "b1.ffs", 2)
     log(tmp_path / "a2.ffs", 3)
     rows = pbio.scan(link / below, **options)
     time.sleep(0.02)  # the clock of files is coarse
@@ -109,52 +117,37 @@ def test_new_files_must_fit_those_that_stay(tmp_path, options):
     assert read(tmp_path) == [1, 2]
 
 
-@pytest.mark.parametrize(
-    ("file", "options"), [("a.ffs", {"formatName": "record"}), ("b.ffs", {"pathGlobFilter": "a*"})]
-)
-def test_removing_records_of_other_names_warns(tmp_path, caplog, file, options):
-    log(tmp_path / "a.ffs", 1)
-    log(tmp_path / file, 2, "alarm")
-    pbio.write(pbio.scan(tmp_path, **options), tmp_path, mode="overwrite")
-    assert (read(tmp_path), ["alarm" in message for message in caplog.messages]) == ([1], [True])
-
-
 @pytest.mark.parametrize("mode", ["static", "dynamic"])
 def test_a_rewrite_keeps_the_spelling_of_folders(tmp_path, caplog, mode):
-    add(tmp_path, [1, 2, 3], ["03", "11", None])
+    for number, day in enumerate(("03", "11", "__HIVE_DEFAULT_PARTITION__"), 1):
+        land(tmp_path, f"day={day}", number)
     before = folders(tmp_path)
     pbio.write(pbio.scan(tmp_path), tmp_path, mode="overwrite", partitionOverwriteMode=mode)
     assert (read(tmp_path), folders(tmp_path), caplog.messages) == ([1, 2, 3], before, [])
 
 
-def test_a_new_folder_is_below_its_parent_as_that_is_spelled(tmp_path):
-    for month, day in (("01", "02"), (1, 2), (1, 3)):
-        rows = pa.table({"n": [1], "month": [month], "day": [day]})
-        pbio.write(rows, tmp_path, partitionColumns="month,day", **DYNAMIC)
-    assert folders(tmp_path) == ["month=01/day=02", "month=01/day=3"]
+@pytest.mark.parametrize("options", [DYNAMIC, {"mode": "append"}])
+def test_a_number_goes_to_a_folder_as_the_table_spells_it(tmp_path, options):
+    land(tmp_path, "month=01/day=02", 1)
+    rows = pa.table({"n": [2, 3], "month": [1, 2], "day": [3, 2]})
+    pbio.write(rows, tmp_path, partitionColumns="month,day", **options)
+    assert folders(tmp_path) == ["month=01/day=02", "month=01/day=3", "month=2/day=02"]
+    assert pbio.read_arrow(tmp_path)["day"].to_pylist() == [2, 3, 2]
 
 
-def test_a_number_replaces_all_its_folders_with_a_warning(tmp_path, caplog):
-    add(tmp_path, [1, 2, 3], ["03", "3", "4"])
-    add(tmp_path, [4], [3], **DYNAMIC)
-    assert (read(tmp_path), folders(tmp_path)) == ([3, 4], ["day=3", "day=4"])
-    assert ["day=03" in message for message in caplog.messages] == [True]
+def test_a_number_does_not_replace_two_folders(tmp_path):
+    land(tmp_path, "day=03", 1)
+    land(tmp_path, "day=3", 2)
+    with pytest.raises(pbio.PbioError, match="PBIO_BAD_PARTITIONS"):
+        add(tmp_path, [4], [3], **DYNAMIC)
+    add(tmp_path, [4], ["3"], **DYNAMIC)
+    assert (read(tmp_path), folders(tmp_path)) == ([1, 4], ["day=03", "day=3"])
 
 
-def test_text_goes_by_its_spelling_and_a_read_as_one_number_warns(tmp_path, caplog):
-    add(tmp_path, [1, 2], ["1.1", "1.10"])
-    add(tmp_path, [3], ["1.10"], **DYNAMIC)
-    rows = pbio.read_arrow(tmp_path, partitionTypeInference=False)
-    assert (rows.to_pydict(), caplog.messages) == ({"n": [1, 3], "day": ["1.1", "1.10"]}, [])
-    assert pbio.read_arrow(tmp_path)["day"].to_pylist() == [1.1, 1.1]
-    assert ["day=1.10" in message for message in caplog.messages] == [True]
-
-
-@pytest.mark.parametrize(
-    ("text", "is_lost"),
-    [("02134", True), ("1.10", True), ("12e3", True), ("03", False), ("10", False), ("0.5", False), ("2.0", False)],
-)
-def test_a_read_warns_if_a_number_loses_the_text_of_its_folder(tmp_path, caplog, text, is_lost):
-    add(tmp_path, [1], [text])
-    assert pbio.read_arrow(tmp_path)["day"].to_pylist() == [float(text)]
-    assert [f"day={text}" in message for message in caplog.messages] == [True] * is_lost
+def test_text_is_replaced_only_by_the_same_text(tmp_path, caplog):
+    add(tmp_path, [1], ["010"])
+    with pytest.raises(pbio.PbioError, match="PBIO_BAD_PARTITIONS"):
+        add(tmp_path, [2], [10], **DYNAMIC)
+    add(tmp_path, [2], ["10"], **DYNAMIC)
+    add(tmp_path, [3], ["10"], **DYNAMIC)
+    assert (pbio.read_arrow(tmp_path).to_pydict(), caplog.messages) == ({"n": [1, 3], "day": ["010", "10"]}, [])

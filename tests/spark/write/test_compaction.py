@@ -63,7 +63,9 @@ def test_an_overwrite_does_not_erase_records_of_another_name(spark, tmp_path, mo
         try:
             assert rows.count() == 1
             with pytest.raises(Exception, match=r"(?s)PBIO_OVERWRITES_ITSELF.*alarm"):
-                rows.write.save(str(tmp_path), "pbio", "overwrite", "day", partitionOverwriteMode=mode)
+                rows.write.save(
+                    str(tmp_path), "pbio", "overwrite", "day", partitionOverwriteMode=mode, formatName="record"
+                )
         finally:
             rows.unpersist()
     assert read(tmp_path, formatName=["record", "alarm"]) == [1, 2, 3]

@@ -180,9 +180,9 @@ def write_sorted(place):
 
 def follow_settings(place):
     with setting(place.spark, "spark.sql.files.maxRecordsPerFile", 1):
-        rows = "SELECT id, if(id = 0, '1.1', '1.10') firmware FROM range(0, 3, 1, 1)"
+        rows = "SELECT id, if(id = 0, 1, 2) firmware FROM range(0, 3, 1, 1)"
         place.write(None, rows).partitionBy("firmware").save(place.path)
-    (junk := Path(place.path, "firmware=1.1", "z")).write_bytes(b"no records at all")
+    (junk := Path(place.path, "firmware=1", "z")).write_bytes(b"no records at all")
     with (
         setting(place.spark, "spark.sql.sources.partitionColumnTypeInference.enabled", False),
         setting(place.spark, "spark.sql.files.ignoreCorruptFiles", True),

@@ -132,7 +132,10 @@ def test_markers_are_no_files_and_hide_nothing(s3, marker):
         s3.put(f"data/k={run}/a.ffs", file_of(10 * run))
     for folder in ("data", "data/k=1", "data/k=1/sub", "data/k=3"):
         s3.put(folder + marker)
-    assert s3.read("data") == s3.read("data/") == s3.read("data/*") == s3.read("d*/k=*/*.ffs") == [10, 20]
+    with pytest.raises(pbio.PbioError, match="PBIO_LEFT_OUT"):
+        s3.read("data")
+    assert s3.read("data", recursiveFileLookup=False) == s3.read("data/", recursiveFileLookup=False) == [10, 20]
+    assert s3.read("data/*") == s3.read("d*/k=*/*.ffs") == [10, 20]
     assert s3.read("data", recursiveFileLookup=True) == [10, 1, 20, 2]
     assert s3.read("data/k=1/sub") == s3.read("data/k=1/s*") == [1]
     assert command(s3, "count", f"{s3.root}/data").output.count(".ffs") == 4

@@ -61,7 +61,7 @@ def test_planning_opens_no_file_and_a_predicate_only_its_own(s3, path):
 def test_skipped_files_are_checked_by_one_listing(s3):
     write(f"{s3.root}/data", *range(20), **s3.options)
     reader = pbio.read_batches(f"{s3.root}/data", predicate="n = 5", **s3.options)
-    source = next(name for name in s3.names() if name.endswith("0005.ffs"))
+    source = next(name for name in s3.names() if name.endswith(".ffs") and "-0005." in name)
     s3.client.copy_object(Bucket=s3.name, Key=s3.names()[-1], CopySource=f"{s3.name}/{source}")
     s3.requests.clear()
     assert reader.read_all()["n"].to_pylist() == [5, 5]

@@ -26,6 +26,7 @@ def test_records_in_a_subfolder_stop_a_read(logs, name):
 
 def test_paths_and_globs_choose(logs, caplog):
     assert read(logs / "*.ffs") == read(logs, pathGlobFilter="1*") == [1]
+    assert read(logs / "*") == [1]
     assert (read([logs, logs / "site/old"]), caplog.messages) == ([1, 2], [])
 
 

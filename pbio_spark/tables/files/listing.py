@@ -287,6 +287,7 @@ class _Lister:
             with suppress(FileNotFoundError):  # a folder may have the same name
                 self.tree.entries(self.path)
                 root = PathEntry(self.path, "folder", FileVersion(0, 0.0))
+        self._is_glob = root is None
         self.roots = self._matches() if root is None else [replace(root, path=self.path)]
 
     def _near(self) -> str | None:
@@ -337,7 +338,7 @@ class _Lister:
 
     def report_subfolders(self, listed: Collection[ListedFile]) -> None:
         """Report the first subfolder with files that the read would take, and that none of its paths has listed."""
-        if not self._passed:
+        if self._is_glob or not self._passed:
             return
         paths = {file.path for file in listed}
         identities = {file.version.identity for file in listed} if is_local(self.fs) else ()

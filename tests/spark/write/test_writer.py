@@ -200,7 +200,7 @@ def test_files_of_one_block_have_outlines_that_leave_them_out(spark: SparkSessio
 
     def kept(**options: object) -> tuple[list[int], int]:
         wanted = "{ return input.id >= 19000 && input.id < 19990; }"
-        reader = plan(tmp_path, schema=StructType().add("id", LongType()), filter=wanted, **options)
+        reader = plan(tmp_path / "*.ffs", schema=StructType().add("id", LongType()), filter=wanted, **options)
         splits = [split for part in reader.partitions() for split in part.value[0] if split.bytes]
         batches = [batch for part in reader.partitions() for batch in reader.read(part)]
         return [value for batch in batches for value in batch["id"].to_pylist()], len(splits)

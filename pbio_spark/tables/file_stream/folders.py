@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Sequence
+from dataclasses import replace
 from functools import cached_property
 
 from ecode.support.remedies import Remedies, Remedy
+from pbio_spark.base.doubts import HeldDoubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.globs import is_glob
 from pbio_spark.storage.locations import for_reading, full_path, locate, real_path
@@ -14,6 +16,7 @@ from pbio_spark.tables.file_stream.kept_headers import KeptHeaders
 from pbio_spark.tables.file_stream.progress import Progress
 from pbio_spark.tables.file_stream.stat import FileStat, key_of, stat_files
 from pbio_spark.tables.files.raw import list_by_paths
+from pbio_spark.tables.files.subfolders import warning_once
 from pbio_spark.tables.options.options import Options
 
 EARLIER_ROOTS = 4
@@ -37,6 +40,7 @@ class Folders:
         self._paths = paths
         self._options = options
         self.absent: frozenset[str] = frozenset()
+        self._warned: set[HeldDoubt] = set()
         raw = options.c_header
         self.headers = KeptHeaders(raw) if raw is not None and raw.has_list else None
 
@@ -58,7 +62,8 @@ class Folders:
 
     def files_there(self) -> list[FileStat]:
         """The existing files, whatever is gone, without the headers of a list. Raises what `list_files` raises."""
-        return stat_files(list_by_paths(self._paths, self._options, lambda path: True))
+        options = replace(self._options, recursive_file_lookup=bool(self._options.recursive_file_lookup))
+        return stat_files(list_by_paths(self._paths, options, lambda path: True))
 
     def look(self, start: Progress) -> list[FileStat]:
         """The existing files, the oldest first.
@@ -79,7 +84,8 @@ class Folders:
             return path in absent
 
         try:
-            stats = stat_files(list_by_paths(self._paths, self._options, may_be_gone))
+            with warning_once(self._warned):
+                stats = stat_files(list_by_paths(self._paths, self._options, may_be_gone))
         except PbioError as error:
             if error.code == "PBIO_PATH_NOT_FOUND" and keys:
                 error.hint = RETURNS

@@ -15,7 +15,7 @@ from pbio_spark.cli.console import Files, printable, progress_bar, report
 def index(
     files: Files,
     checksums: Annotated[
-        bool, typer.Option("--checksums", help="Add checksums, which reading in Spark and `pbio verify` compare.")
+        bool, typer.Option("--checksums", help="Add checksums to the sidecar of a file that has none of its own.")
     ] = False,
 ) -> None:
     """Write a sidecar index beside each file, so that Spark can split a large file without walking it first, and
@@ -23,7 +23,7 @@ def index(
 
     The sidecar index of `a.ffs` is the hidden file `.a.ffs.outline`. It is valid until the file changes. A
     folder also gets a summary of them, by which a query or a stream is planned without reading its files.
-    Checksums that a file has are compared and kept; --checksums makes them anew.
+    Checksums that a file has are compared and kept; --checksums makes those of its sidecar anew.
 
     \b
     Example:
@@ -36,6 +36,8 @@ def index(
     from pbio_spark.tables.files.indexing import index_file
     from pbio_spark.tables.files.listing import ListedFile, list_files
     from pbio_spark.tables.options.options import Options
+    from pbio_spark.wire.block_check import BlockCheck
+    from pbio_spark.wire.checksums import read_sums
     from pbio_spark.wire.indexes.sidecar import FileIndex, load_sidecar, write_sidecar
     from pbio_spark.wire.indexes.summary import Summarized, add_to_summary
 
@@ -46,6 +48,9 @@ def index(
             file_index, error = index_file(replace(file, frames=frames_of(source)), source, ranged=True)
             if error is not None:
                 raise error
+            if sums := read_sums(source, file.path):
+                BlockCheck(source, file.path, sums).finish(file.size)
+                return file_index
             earlier = load_sidecar(*locate(file.path)) if file.has_sidecar and not checksums else None
             for block in (blocks := earlier.blocks if earlier else ()):
                 block.check(source, file.path)

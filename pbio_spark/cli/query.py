@@ -53,6 +53,7 @@ _FLAGS = {
     "c_skip_fields": ("A,B", "The members of the struct to leave out."),
     "c_enums_as": ("name|number", "What enums become."),
     "truncated_tail": ("error|ignore", "What happens to a torn last record of a file of the table."),
+    "checksums": ("true|false", "Whether the files of the table are compared with their checksums."),
     "accept_doubts": ("lengths", "The doubts about the files that do not stop the command."),
     "encoding": ("NAME", "The encoding of the strings in the table: a codec of Python, or binary."),
     "reader_format": ("TYPE", "The record type that all versions in the table become."),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator, Sequence
 from itertools import chain
 from typing import Annotated, BinaryIO, cast
@@ -11,10 +12,13 @@ import typer
 from ecode.support.remedies import Remedies, recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import Files, each_file, items, name_damage, name_record, printable, report
+from pbio_spark.storage.compressed import has_checksums
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire import IndexCheck, Item, ItemKind, Scanner, decode
+from pbio_spark.wire.block_check import find_mismatches
+from pbio_spark.wire.checksums import read_sums
 from pbio_spark.wire.indexes.sidecar import (
     ChecksumBlock,
     FileIndex,
@@ -30,8 +34,8 @@ def verify(
     files: Files,
     quiet: Annotated[bool, typer.Option("--quiet", "-q", help="Print nothing about valid files.")] = False,
 ) -> None:
-    """Check files to the last byte: items, formats and their IDs, records, the index; and what the sidecar index says:
-    the checksums, and the min/max statistics of blocks, if any.
+    """Check files to the last byte: items, formats and their IDs, records, the index, the checksums, and the min/max
+    statistics in the sidecar index. Of a file without checksums, it says that its values were not checked.
 
     After corruption between records, checking continues at the next item that an index block or the sidecar index
     names or, without one, at the next place where valid items follow each other; the last line says how much is
@@ -50,16 +54,16 @@ def verify(
         name = scanner.window.name
         file_index = file_index_of(name)
         stored = file_index or (load_sidecar(*locate(name)) if find_sidecar(*locate(name)) is not None else None)
-        blocks = () if stored is None else stored.blocks  # of a copy too, and of the start of a file that has grown
         anchors = () if file_index is None else file_index.points
         source = cast(BinaryIO, scanner.window.source)  # `each_file` has opened it
         lies = () if file_index is None else range_problems(name, source, file_index)
-        for problem in chain(Walk(scanner, anchors).problems(), checksum_problems(name, source, blocks), lies):
+        comparison = Comparison(name, source, stored)
+        for problem in chain(Walk(scanner, anchors).problems(), comparison.problems(), lies):
             report(problem)
             sound = False
         if sound and not quiet:
             counts = f"formats: {len(scanner.formats)}, records: {scanner.ordinal}"
-            print(f"{printable(name)}: valid ({counts}, checksums: {len(blocks) or 'none to compare'})")
+            print(f"{printable(name)}: {comparison.describe(counts)}")
         return sound
 
     each_file(files, check, is_strict=True)
@@ -139,13 +143,47 @@ def file_index_of(path: str) -> FileIndex | None:
     return None if entry is None or find_sidecar(fs, plain) is None else read_sidecar(fs, plain, entry.version)
 
 
-def checksum_problems(path: str, source: BinaryIO, blocks: Sequence[ChecksumBlock]) -> Iterator[PbioError]:
-    """The blocks that do not match their checksums."""
-    for block in blocks:
+class Comparison:
+    """Compares a file with its own checksums, or else with those of its sidecar index."""
+
+    def __init__(self, path: str, source: BinaryIO, stored: FileIndex | None) -> None:
+        """
+        Args:
+            stored: the sidecar, whose checksums also hold for a copy, and for the start of a file that has grown.
+        """
+        self._path, self._source, self._stored = path, source, stored
+        self._count = self._unchecked = 0
+
+    def problems(self) -> Iterator[PbioError]:
+        """The blocks that do not match."""
+        path, source = self._path, self._source
         try:
-            block.check(source, path)
+            if sums := read_sums(source, path):
+                self._count = len(sums)
+                yield from find_mismatches(source, path, sums)
+                return
         except PbioError as error:
             yield error
+        for block in (blocks := self._find_blocks()):
+            try:
+                block.check(source, path)
+            except PbioError as error:
+                yield error
+        if blocks:
+            self._count, self._unchecked = len(blocks), source.seek(0, os.SEEK_END) - blocks[-1].end
+
+    def describe(self, counts: str) -> str:
+        """The verdict on a file without problems."""
+        if has_checksums(self._source):
+            return f"valid ({counts}, checksums: in its frames)"
+        if not self._count:
+            return f"well-formed ({counts}); it has no checksums, so its values were not checked"
+        rest = f"; the values in its last {self._unchecked} bytes were not checked" if self._unchecked else ""
+        return f"valid ({counts}, checksums: {self._count}){rest}"
+
+    def _find_blocks(self) -> Sequence[ChecksumBlock]:
+        stored = self._stored
+        return () if stored is None or not stored.sums or stored.is_replaced_by(self._source) else stored.blocks
 
 
 def range_problems(path: str, source: BinaryIO, file_index: FileIndex) -> Iterator[PbioError]:

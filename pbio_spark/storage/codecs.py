@@ -59,6 +59,14 @@ class Codec:
         return frame if self.name == "gzip" else _with_checksum(frame, data, self.name)
 
 
+def states_checksum(head: bytes) -> bool:
+    """Whether the frame that begins with some bytes has a checksum of its data."""
+    codec = codec_of_frame(head)
+    if codec is None or len(head) < 8:
+        return False
+    return bool({"zstd": head[4] & 4, "lz4": head[4] & 4, "xz": head[7]}.get(codec.name, True))
+
+
 def _with_checksum(frame: bytes, data: bytes | bytearray, codec: str) -> bytes:
     """A frame of zstd or LZ4 with the optional checksum, which Arrow verifies but does not write."""
     import xxhash

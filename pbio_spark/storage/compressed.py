@@ -28,6 +28,7 @@ from pbio_spark.storage.codecs import (
     WindowError,
     codec_of_frame,
     codec_of_name,
+    states_checksum,
     zstd_at_once,
     zstd_by_head,
 )
@@ -192,6 +193,8 @@ class Decompressed(ViewFile):
         """The data from a frame on. The last block of a frame comes only after the codec has checked the frame."""
         stored, known, is_truncated = self.stored, self._frames, False
         end = stored.seek(0, os.SEEK_END) if known is None else known.stored
+        # Without frames, a reader `checks_ahead`. With them, one of ours is held whole, until its codec has checked it.
+        held = PIECE if known is None else 3 * FRAME
         while offset < end and not is_truncated:
             if known is None and plain >= self._starts[-1][0] + APART:
                 self._starts.append((plain, offset))
@@ -204,7 +207,7 @@ class Decompressed(ViewFile):
             before = plain
             try:
                 for piece in self._frame(offset, end):
-                    if piece and plain - before >= PIECE:
+                    if piece and plain - before >= held:
                         yield b"".join(pieces)
                         pieces, before = [], plain
                     pieces.append(piece)
@@ -293,6 +296,13 @@ def _starts_well(stored: BinaryIO, name: str) -> bool:
 def frames_of(source: object) -> FrameIndex | None:
     """The frames of an open file; None unless it is compressed. Raises PBIO_BAD_COMPRESSION."""
     return source.frames if isinstance(source, Decompressed) else None
+
+
+def has_checksums(source: object) -> bool:
+    """Whether an open file is a compressed one whose frames have checksums, as far as their places are known."""
+    if not isinstance(source, Decompressed):
+        return False
+    return all(states_checksum(source.stored_bytes(offset, 8)) for _, offset in source.frames.starts)
 
 
 def size_beyond(source: BinaryIO, offset: int) -> int:

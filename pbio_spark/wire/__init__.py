@@ -6,6 +6,8 @@ Reading goes down this list, writing goes up:
     container   the items of a file: comments, formats, records, index blocks
     resync      where reading continues after damage
     indexes     index blocks and sidecar indexes: where items are, checked against them
+    checksums   those with which a file ends
+    block_check compares them while the file is read
     holes       whether zeros are damage, or wait for their writer
     attributes  attribute lists, which an index attaches to records
     header      the header of a record

@@ -11,7 +11,8 @@ This table has all rules of the walk; the compiled walk of big files follows the
 
 The word is u32be, the kind its top byte. Any other kind is damage that cannot be repaired: nothing in the container
 says where the next item starts. An item that ends early is not damage but a `TruncatedError`: files grow. But an item
-that claims bytes beyond the end, and in which sound items follow, has a damaged length.
+that claims bytes beyond the end, and in which sound items follow, has a damaged length. And zeros before further data
+are damage too; see `holes`.
 """
 
 from __future__ import annotations
@@ -79,7 +80,7 @@ _FORMAT_HEAD = 20
 
 
 class TruncatedError(PbioError):
-    """The file ends inside an item, or in an index block that its writer has reserved but not yet written.
+    """The file ends inside an item, in zeros, or after a last index block that is reserved but not yet written.
 
     Everything before `offset`, an item boundary, is sound, and reading can continue there once the file has grown.
     """
@@ -144,8 +145,8 @@ class Scanner:
 
     A scanner may start at any item boundary that is known: `offset`, with the `ordinal` of the next record and the
     `formats` known so far; `chunk` is the number of bytes that it fetches at once; `search` says whether it looks for
-    sound items inside a truncated item at the file's end. It is always at a boundary (`offset`): call `items` again
-    when the file has grown, or to continue after a loop that ended early.
+    sound items inside a truncated item at the file's end, and after zeros. It is always at a boundary (`offset`): call
+    `items` again when the file has grown, or to continue after a loop that ended early.
 
     >>> scanner = Scanner(MAGIC + bytes.fromhex("01000003") + b"hi\\0")
     >>> [(item.kind.name, item.offset, item.length) for item in scanner.items()]
@@ -164,6 +165,8 @@ class Scanner:
         search: bool = True,
     ) -> None:
         self._search = search
+        self.is_growing = False
+        """Whether the file will be looked at again, so that a long run of zeros at its end need not be read now."""
         self.window = Window(source, name, chunk)
         self.offset = offset
         self.ordinal = ordinal
@@ -288,20 +291,7 @@ class Scanner:
                     self._fail(offset, f"the index block has {length} bytes")
                 item = Item(ItemKind.INDEX, offset, offset + 4, length - 4)
             case 0 if not any(self.window.read(offset, INDEX_BLOCK)):
-                raise TruncatedError(
-                    "PBIO_TRUNCATED",
-                    f"an index block at offset {offset} is still being written",
-                    file=self.window.name,
-                    offset=offset,
-                    hint=Remedies(
-                        Remedy("{truncatedTail}=ignore reads up to here"),
-                        Remedy(
-                            "If a power cut left these zeros, the record before them may end in zeros too, and "
-                            "{resync}=true with {mode=DROPMALFORMED} reads what follows them"
-                        ),
-                        by=". ",
-                    ),
-                )
+                self._meet_zeros(offset)
             case unknown:
                 self._fail(offset, f"unknown kind of item {unknown:#04x}")
         if item.end > size and item.end > (size := self.window.size_beyond(item.end)):
@@ -338,6 +328,27 @@ class Scanner:
             file=self.window.name,
             offset=offset,
             hint=GO_ON,
+        )
+
+    def _meet_zeros(self, offset: int) -> NoReturn:
+        """Raise PBIO_BAD_ITEM for a hole, and a `TruncatedError` for zeros that a writer may still fill."""
+        from pbio_spark.wire.holes import find_hole  # which scans
+
+        if self._search and (hole := find_hole(self.window.source, offset, is_thorough=not self.is_growing)):
+            self._fail(offset, f"{len(hole)} zero bytes at offset {hole.start} lie before further data")
+        raise TruncatedError(
+            "PBIO_TRUNCATED",
+            f"an index block at offset {offset} is still being written",
+            file=self.window.name,
+            offset=offset,
+            hint=Remedies(
+                Remedy("{truncatedTail}=ignore reads up to here, without the few records that may follow the block"),
+                Remedy(
+                    "If a power cut left these zeros, the record before them may end in zeros too, and "
+                    "{resync}=true with {mode=DROPMALFORMED} reads what follows them"
+                ),
+                by=". ",
+            ),
         )
 
     def _refuse_false_length(self, item: Item, size: int) -> None:

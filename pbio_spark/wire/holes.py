@@ -73,6 +73,16 @@ def _skip_unallocated(source: Source, offset: int, size: int) -> int:
     return offset
 
 
+def is_zeroed_with(source: Source, start: int, end: int) -> bool:
+    """Whether the end of an item lies in a sector of only zeros, which has then replaced its last bytes.
+
+    >>> is_zeroed_with(b"a" * 512 + bytes(512), 500, 520), is_zeroed_with(b"a" * 513 + bytes(512), 500, 520)
+    (True, False)
+    """
+    sector = end - end % SECTOR
+    return start < sector < end and Window(source, chunk=1).read(sector, SECTOR) == bytes(SECTOR)
+
+
 def find_zero_tail(source: Source, start: int, end: int, *, is_thorough: bool = False) -> int | None:
     """Return the place from which a part of a file has only zeros, or None if its last byte is another.
 
@@ -105,7 +115,9 @@ def _skip_data(window: Window, offset: int, end: int) -> int:
 
 def _is_block_due(source: Source, offset: int) -> bool:
     """Whether only comments precede an offset, or an index block names it as the place of the next one."""
-    first = next((item for item in Scanner(source).items(offset) if item.kind is not ItemKind.COMMENT), None)
+    first = next(
+        (item for item in Scanner(source, search=False).items(offset) if item.kind is not ItemKind.COMMENT), None
+    )
     if first is None or first.kind is not ItemKind.INDEX:
         return first is None
     # That block is near, whereas the chain from the first one leads through the whole file.

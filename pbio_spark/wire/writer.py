@@ -24,6 +24,7 @@ from pbio_spark.storage.files import abandon, is_pipe, is_upload, open_to_write,
 from pbio_spark.storage.growing import GrowingFile
 from pbio_spark.storage.locations import full_path, is_local, locate
 from pbio_spark.wire.attributes import Attribute, attributes_to_bytes
+from pbio_spark.wire.checksums import SummingFile
 from pbio_spark.wire.container import ITEM_HEAD, MAGIC, Item, ItemKind, Scanner, TruncatedError
 from pbio_spark.wire.encode import encode
 from pbio_spark.wire.header import check_header
@@ -56,12 +57,13 @@ def open_items(
     append: bool = False,
     indexed: bool = False,
     is_hidden: bool = False,
+    checksums: bool = False,
 ) -> ItemWriter:
     """The writer of a file on any file system; see `GrowingFile`. Raises what `FileWriter` raises."""
     fs, target = locate(path)
     codec = None if append else codec_to_write(compression, target, indexed=indexed)  # before a file is replaced
     file = _open_output(fs, target, append=append, is_hidden=is_hidden)
-    return ItemWriter(file, codec.name if codec else compression, append=append, indexed=indexed)
+    return ItemWriter(file, codec.name if codec else compression, append=append, indexed=indexed, checksums=checksums)
 
 
 def _open_output(fs: AbstractFileSystem, path: str, *, append: bool, is_hidden: bool) -> BinaryIO:
@@ -247,6 +249,7 @@ class ItemWriter:
     """Encoded items -> a file, with its formats, index and compression. As a context, it abandons the file on an error.
 
     Takes and raises what `FileWriter` does. `collect` sees each piece before it is compressed, apart from index blocks.
+    With `checksums`, a file that it has begun ends with them, unless it is compressed: frames have their own.
 
     A signal leaves each record written with its entry in the index, or not written. It can divide only a write to a
     stuck file, and from then on each call raises PBIO_OUTCOME_UNKNOWN.
@@ -261,6 +264,7 @@ class ItemWriter:
         indexed: bool = False,
         owned: bool = True,
         collect: Callable[[bytes | memoryview], None] | None = None,
+        checksums: bool = False,
     ) -> None:
         self._file = self._stored = file
         self.is_indexed, self.is_upload = indexed, is_upload(file)
@@ -274,6 +278,7 @@ class ItemWriter:
         """The most bytes that one write takes whole or not at all."""
         self._formats: dict[bytes, Format] = {}
         self._index = IndexWriter(self._file) if indexed else None
+        self._summing: SummingFile | None = None
         try:
             is_begun = append and self._file.seek(0, os.SEEK_END) > 0
             if is_begun:
@@ -284,6 +289,10 @@ class ItemWriter:
             if codec is not None:
                 self._file = cast("BinaryIO", Compressing(self._file, codec, self._steps.step))
                 self._whole_size = math.inf
+            elif checksums and not is_begun:
+                self._summing = SummingFile(self._file, is_patched=indexed)
+                self._file = cast("BinaryIO", self._summing)
+                self._index = IndexWriter(self._file) if indexed else None
             if not is_begun:
                 self._write(MAGIC)
         except BaseException:
@@ -371,8 +380,7 @@ class ItemWriter:
         with self._steps.step():
             try:
                 self._steps.check()
-                if self._index is not None:
-                    self._index.flush()
+                self._write_end()
                 self._file.flush()
             except BaseException:
                 self.abandon()
@@ -380,6 +388,15 @@ class ItemWriter:
             if self._owned:
                 self._file.close()
                 self._is_closed = True
+
+    def _write_end(self) -> None:
+        summing, self._summing = self._summing, None
+        if self._index is not None:
+            self._index.flush(0 if summing is None else summing.measure_sums())
+        if summing is not None:
+            item = summing.write_sums()
+            if self._collect is not None:
+                self._collect(item)
 
     def close_after_error(self) -> None:
         """A disk keeps the records so far, as a log needs. Without any, and in a bucket, the earlier file stays."""

@@ -17,6 +17,7 @@ In a task:
     decoders    the decoder of each format, one for all that are decoded alike
     prefilter   decodes the columns of a predicate first
     batches     chunks -> batches, bad records by mode
+    compared    holds batches back until their blocks have matched their checksums
     pooled      the same for many files and tables at once
     counters    the bytes that were read and the records that were left out
     null_check  nulls where a schema allows none

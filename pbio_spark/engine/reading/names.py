@@ -5,7 +5,6 @@ from __future__ import annotations
 import logging
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from functools import lru_cache
 
 import pyarrow as pa
 
@@ -61,31 +60,29 @@ def warn_of_dropped(paths: Sequence[Path]) -> None:
         log.warning("the stream no longer has these columns: %s. %s", names, spell_hint(hint))
 
 
-def warn_of_new_columns(
-    query: str, file: str, form: Format, schema: pa.Schema, presentation: Presentation, aliases: Mapping[str, str]
+def refuse_unplanned_columns(
+    file: str, form: Format, schema: pa.Schema, presentation: Presentation, aliases: Mapping[str, str]
 ) -> None:
-    """Warn about columns of a format that a query's schema lacks, once per query and process."""
+    """Raise PBIO_LEFT_OUT if a format that planning has not seen has columns which the inferred schema lacks."""
     try:
         columns = renamed(record_to_arrow(form.record, presentation), aliases)
         beyond = list(_beyond(columns, schema, ""))
     except PbioError:  # such a field cannot be a column, and is left out anyway
         beyond = [field.name for field in form.record.fields if valid_text(field.name) not in schema.names]
-    told = _told(query)
-    new = [path for path in beyond if path not in told]
-    if new:
-        told.update(new)
-        log.warning(
-            "%s has fields that the query's columns lack, because planning stopped before them: %s (format %s); they "
-            "are left out. %s",
-            *map(valid_text, (file, ", ".join(new), form.name)),
-            spell_hint(Remedies(Remedy("Raise {scanLimit}"), Remedy("name the columns with {schema}"), by=", or ")),
+    if beyond:
+        raise PbioError(
+            "PBIO_LEFT_OUT",
+            f"the file has fields that the query's columns lack, because planning stopped before them: "
+            f"{valid_text(', '.join(beyond))}",
+            file=file,
+            format=form.name,
+            hint=Remedies(
+                Remedy("give {scanLimit}=1000t, so that planning walks all files"),
+                "run `pbio index` on them once",
+                Remedy("name the columns with {schema}"),
+                by="; or ",
+            ),
         )
-
-
-@lru_cache(maxsize=64)
-def _told(query: str) -> set[str]:
-    """The columns that a query has been warned about."""
-    return set()
 
 
 def _beyond(fields: Iterable[pa.Field], known: Iterable[pa.Field], path: str) -> Iterator[str]:

@@ -17,15 +17,17 @@ from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.engine.reading.batches import BatchMaker
+from pbio_spark.engine.reading.compared import release_compared
 from pbio_spark.engine.reading.decoders import KeptDecoders
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
 from pbio_spark.engine.reading.walking.chunkers import StructChunker, choose_chunker
-from pbio_spark.engine.reading.walking.chunks import Chunk, Chunker, Resumption
+from pbio_spark.engine.reading.walking.chunks import FIRST_WINDOW, Chunk, Chunker, Resumption
 from pbio_spark.engine.reading.walking.raw import RawChunker
 from pbio_spark.engine.reading.walking.raw_frames import FrameChunker
 from pbio_spark.formats.store import FormatFinder
 from pbio_spark.storage.compressed import Decompressed
 from pbio_spark.storage.errors import PLAN_AGAIN
+from pbio_spark.wire.block_check import BlockCheck
 
 
 def read_batches(
@@ -42,7 +44,7 @@ def read_batches(
     """
     chunker, part = open_chunker(plan, part, source, finder)
     chunks = chunker.chunks(part.start, part.end, part.ordinal, joins=True)
-    yield from decode_chunks(start_batches(plan, part, chunker), chunks)
+    yield from release_compared(decode_chunks(start_batches(plan, part, chunker), chunks), chunker, plan.limits)
 
 
 def start_batches(
@@ -90,7 +92,11 @@ def open_chunker(
     chunker = None if is_of_ffs else choose_chunker(source, part.name, part.raw, plan.limits, plan.selection.names)
     if chunker is None:
         store, resumption = plan.store if finder is None else finder, Resumption(part.anchors, plan.errors.resync)
-        return Chunker(source, part.name, plan.formats, store, plan.limits, plan.walk, resumption), part
+        of_items = Chunker(source, part.name, plan.formats, store, plan.limits, plan.walk, resumption)
+        if part.sums:
+            may_sweep = plan.sweep is not None and part.end - part.start > FIRST_WINDOW
+            of_items.check = BlockCheck(source, part.name, part.sums, part.start, may_share=may_sweep)
+        return of_items, part
     if isinstance(chunker, FrameChunker):
         chunker.is_split = plan.errors.tail == "planned"
         _watch_frames(plan, part, chunker)

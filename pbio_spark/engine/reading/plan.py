@@ -22,6 +22,7 @@ from pbio_spark.engine.reading.request import BatchLimits, ErrorPolicy, Selectio
 from pbio_spark.engine.values.rows import columns_to_batch
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.wire.checksums import BlockSum
 from pbio_spark.wire.indexes.sidecar import SplitPoint
 
 if TYPE_CHECKING:
@@ -153,6 +154,7 @@ class FilePart:
         records: how many there must be; None if unknown.
         anchors: item boundaries after `start` that an index or a file index names, where reading resumes after damage.
         raw: what the file holds, if it is one of raw records.
+        sums: the file's own checksums, with which the blocks of this part are compared.
     """
 
     name: str
@@ -163,6 +165,7 @@ class FilePart:
     records: int | None = None
     anchors: tuple[SplitPoint, ...] = ()
     raw: RawLayout | None = None
+    sums: tuple[BlockSum, ...] = ()
 
 
 def plan_to_block_filter(plan: ReadPlan, form: Format) -> BlockFilter | None:

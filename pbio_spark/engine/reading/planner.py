@@ -48,7 +48,7 @@ from pbio_spark.base.forks import fork_safe
 from pbio_spark.engine.columns import RecordRoute, SharedPlans
 from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.engine.reading.doubts.report import check_meanings, check_splits
-from pbio_spark.engine.reading.names import warn_of_new_columns
+from pbio_spark.engine.reading.names import refuse_unplanned_columns
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planning.bind import bind_reader_types, bind_request
 from pbio_spark.engine.reading.planning.check import CompiledRead, PlanChecker
@@ -334,10 +334,8 @@ def plan_in_task(
     Returns the plan with the units that the format adds, its converter, and what the next call can share with it.
     """
     selection = plan.selection
-    if selection.query:
-        warn_of_new_columns(
-            selection.query, file, form, selection.reader_schema, selection.presentation, selection.aliases
-        )
+    if selection.is_union:
+        refuse_unplanned_columns(file, form, selection.reader_schema, selection.presentation, selection.aliases)
     with _in_task:
         shared = shared or share_plans(plan)
         matches = match_formats(plan, [form])

@@ -13,6 +13,7 @@ from ecode.native.table import address_of
 from ecode.support.escaping import valid_text
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.batches import BatchMaker, group_entries
+from pbio_spark.engine.reading.compared import compare_read
 from pbio_spark.engine.reading.parts import open_chunker
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
 from pbio_spark.engine.reading.walking.chunks import Chunk
@@ -36,10 +37,12 @@ def walk_part(plan: ReadPlan, part: FilePart, source: BinaryIO, finder: FormatFi
     chunker, part = open_chunker(plan, part, source, finder)
     reporter = BatchMaker(replace(plan, selection=replace(plan.selection, names=())), part, chunker.formats)
     for chunk in map(Chunk.select_asked, chunker.chunks(part.start, part.end, part.ordinal, joins=True)):
+        compare_read(chunker)
         are_valid = chunk.is_valid & (chunk.formats >= 0)
         list(reporter.chunk_to_batches(chunk.select(np.flatnonzero(~are_valid))))
         if are_valid.any():
             yield FileChunk(part, chunker.formats, _concatenate([chunk.select(np.flatnonzero(are_valid))]))
+    compare_read(chunker)
     reporter.log_omissions()
 
 

@@ -51,8 +51,7 @@ class Selection:
         metadata_column: of METADATA_TYPE or parts of it.
         partition_columns: whose values the `FilePart` gives.
         request: what the reader wants beyond the fields of records; the planner sets it.
-        query: a name for the query, if its columns should be all those of the formats seen in planning: other fields
-            then cause a warning.
+        is_union: whether the columns are all those of the formats seen in planning. Other fields are then an error.
         units: of the columns, as far as they are settled; see `planning.match`.
         unpruned: the reader's columns from fields of records, if `schema` has only those that a query needs.
     """
@@ -69,7 +68,7 @@ class Selection:
     metadata_column: str | None = None
     partition_columns: tuple[str, ...] = ()
     request: BoundRequest | None = None
-    query: str = ""
+    is_union: bool = False
     units: Units = NO_UNITS
     unpruned: pa.Schema | None = None
 

@@ -16,6 +16,7 @@ import pyarrow as pa
 from pbio_spark.base.doubts import hold_doubts
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.batches import BatchMaker
+from pbio_spark.engine.reading.compared import release_compared
 from pbio_spark.engine.reading.decoders import KeptDecoders
 from pbio_spark.engine.reading.parts import decode_chunks, open_chunker, start_batches
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
@@ -51,7 +52,8 @@ class TaskReader:
                 yield FileChunk(part, chunker.formats, first)
                 return
             chunks = chain([first], chunks)
-        yield from decode_chunks(start_batches(plan, part, chunker, self._decoders), chunks)
+        batches = decode_chunks(start_batches(plan, part, chunker, self._decoders), chunks)
+        yield from release_compared(batches, chunker, plan.limits)
 
     def _is_planned(self, form: Format) -> bool:
         """Whether the records of a format are decoded or passed over without a word about their file."""

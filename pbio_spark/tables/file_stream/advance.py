@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
@@ -22,7 +23,8 @@ from pbio_spark.tables.file_stream.zero_tails import ZeroTail, find_tail
 from pbio_spark.tables.files.chunking import count_formats
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.wire import TruncatedError
-from pbio_spark.wire.holes import find_hole
+from pbio_spark.wire.checksums import read_sums
+from pbio_spark.wire.container import GO_ON
 from pbio_spark.wire.window import CHUNK
 
 ChunkerMaker = Callable[[Iterable[Format]], Chunker | StructChunker]
@@ -44,7 +46,6 @@ class Advance:
         damage: the damage after it, if any.
         cut: the incomplete last record of the file; None if the file ends properly.
         junk: the bytes of a framed log after it that are no record, and that none follows so far.
-        hole: the zeros that `cut` takes for an unfinished tail, if they are damage.
         stale_count: the doubt about records after those that the file's header counts.
         samples: those of the digest, as far as this walk has passed them.
         record_size: of each record, if the file has structs of one size; otherwise 0.
@@ -65,7 +66,6 @@ class Advance:
     damage: PbioError | None
     cut: TruncatedError | None
     junk: int = 0
-    hole: range | None = None
     stale_count: Doubt | None = None
     samples: Mapping[int, str] = field(default_factory=dict)
     record_size: int = 0
@@ -164,6 +164,8 @@ def _walk_checking(
     doubts: list[Doubt] = []
     if isinstance(chunker, FrameChunker):
         chunker.report_count, chunker.is_growing = doubts.append, time.time() - file.modified < ABANDONED
+    elif isinstance(chunker, Chunker):
+        chunker.is_growing = may_grow(file)
     chunks = chunker.chunks(start.offset, end, start.ordinal) if tail is None else tail.walk(chunker, start)
     watch = StructWatch(chunker, start) if isinstance(chunker, RawChunker | FrameChunker) else None
     step, used = _walk(chunker, chunks if watch is None else watch.watch(chunks), start, digest, room)
@@ -175,8 +177,10 @@ def _walk_checking(
             holds_record=_find_held_end(chunker, tail, step) is not None,
             may_end_torn=has_records and tail.may_tear(step.to.offset),
         )
-    if isinstance(chunker, Chunker) and step.cut is not None and step.cut.offset:
-        step = replace(step, hole=find_hole(chunker.source, step.cut.offset, is_thorough=not may_grow(file)))
+    if step.cut is not None and isinstance(chunker, Chunker) and _is_complete(chunker, end):
+        reason = f"the file is complete, since it ends with its checksums, but {step.cut.reason}"
+        damage = PbioError("PBIO_BAD_ITEM", reason, file=file.path, offset=step.cut.offset, hint=GO_ON)
+        step = replace(step, cut=None, damage=damage)
     if watch is not None and isinstance(chunker, RawChunker | FrameChunker):
         step = replace(
             step,
@@ -187,6 +191,12 @@ def _walk_checking(
             other_size=watch.find_other_size(step.to),
         )
     return step, used
+
+
+def _is_complete(chunker: Chunker, end: int) -> bool:
+    """Whether a file has not grown beyond an end, and has its checksums there. Raises PBIO_CHECKSUM."""
+    source = chunker.source
+    return source.seek(0, os.SEEK_END) == end and bool(read_sums(source, chunker.name))
 
 
 def _walk(

@@ -26,7 +26,7 @@ from pbio_spark.formats.body.lookup3 import format_id
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import prior_ids
 from pbio_spark.storage.backoff import Backoff
-from pbio_spark.storage.locations import among
+from pbio_spark.storage.locations import among, locate
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.base import UNREAD, Errand, Follower, Offset, Task, TriggerLimits
 from pbio_spark.tables.file_stream.comparer import Comparer
@@ -70,6 +70,7 @@ from pbio_spark.tables.stored_schema.tracker import InputTypes, SchemaTracker, s
 from pbio_spark.versioning.catalogue import Catalogue, order_versions
 from pbio_spark.versioning.names.renames import is_renamed
 from pbio_spark.versioning.names.stability import FileHistories, counts_from_root, find_name_error
+from pbio_spark.wire.indexes.sidecar import ChecksumBlock, read_sidecar
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -92,6 +93,15 @@ class FollowedSplit(Split):
 
     progress: FileProgress
     stat: FileStat
+
+    def find_blocks(self, source: BinaryIO) -> tuple[ChecksumBlock, ...]:
+        """Planning need not have read the sidecar. It counts if the file is still the one that was listed with it."""
+        file = self.stat.file
+        if not file.has_sidecar or FileVersion.of_open(source).size != file.version.size:
+            return ()
+        index = read_sidecar(*locate(file.path), file.version, checks=True)
+        blocks = () if index is None or not index.sums or index.is_replaced_by(source) else index.blocks
+        return tuple(block for block in blocks if block.start < self.end and self.start < block.end)
 
 
 class FileStream(Follower):

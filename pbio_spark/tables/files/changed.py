@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from typing import BinaryIO
 
 from pbio_spark.base.errors import PbioError
@@ -11,6 +12,7 @@ from pbio_spark.storage.errors import PLAN_AGAIN
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files.planning import Split
 from pbio_spark.wire import Scanner
+from pbio_spark.wire.checksums import BlockSum, read_sums
 from pbio_spark.wire.indexes.index import last_block
 from pbio_spark.wire.indexes.sidecar import sample_of, sampled
 
@@ -57,15 +59,33 @@ def check_size(split: Split, source: BinaryIO, current: FileVersion) -> None:
         raise PbioError("PBIO_ROWS_GONE", reason, file=split.file.path, hint=HINT)
 
 
-def check_sums(split: Split, source: BinaryIO, current: FileVersion) -> None:
-    """Raise PBIO_CHECKSUM if a block of the split has other bytes than its checksum is of.
+def find_sums(split: Split, source: BinaryIO, current: FileVersion) -> tuple[BlockSum, ...]:
+    """The file's own checksums, which are compared while it is read. Without any, compare those of its sidecar now.
 
-    A block that holds some of what appending overwrites is not compared if the file grew.
+    Raises PBIO_CHECKSUM, and what `check_size` raises.
     """
-    changed = _overwritten(split, source) if split.blocks and current.size > split.file.version.size else range(0)
-    for block in split.blocks:
-        if not _meet(range(block.start, block.end), changed):
-            block.check(source, split.file.path)
+    if split.file.raw is None and (sums := read_sums(source, split.file.path)):
+        return sums
+    if blocks := split.find_blocks(source):
+        check_size(split, source, current)  # or a truncated file would be a corrupt one, which may be tolerated
+        has_grown = bool(split.blocks) and current.size > split.file.version.size
+        changed = _overwritten(split, source) if has_grown else range(0)
+        for block in blocks:
+            if not _meet(range(block.start, block.end), changed):
+                block.check(source, split.file.path)
+    return ()
+
+
+@contextmanager
+def telling_changes(split: Split, source: BinaryIO, before: FileVersion) -> Iterator[None]:
+    """For a block that reads a file: if that is written to meanwhile, its checksums say nothing about damage."""
+    try:
+        yield
+    except PbioError as error:
+        if error.code == "PBIO_CHECKSUM" and (after := FileVersion.of_open(source)) != before:
+            check_size(split, source, after)
+            raise _changed(split, "the file was rewritten while it was read") from None
+        raise
 
 
 def _check_bytes(split: Split, source: BinaryIO, when: str, *, is_rewritten: bool) -> None:

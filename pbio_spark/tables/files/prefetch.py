@@ -9,6 +9,7 @@ from itertools import compress
 from typing import BinaryIO, cast
 
 from pbio_spark.storage.buckets import bucket_of
+from pbio_spark.storage.codecs import codec_of_name
 from pbio_spark.storage.compressed import Decompressed, decompressed
 from pbio_spark.storage.download import WINDOW, Download
 from pbio_spark.storage.errors import if_permitted, translated
@@ -19,6 +20,7 @@ from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.planning import Split
 from pbio_spark.tables.files.skipping import is_as_listed, kept_parts
+from pbio_spark.wire.checksums import find_sums_span
 from pbio_spark.wire.indexes.sidecar import stored_sample
 
 
@@ -98,4 +100,5 @@ def _download_of(split: Split) -> Download | None:
         parts = [range(split.start, split.end)]
     spans = parts if file.frames is None else list(map(file.frames.stored_span, parts))
     samples = [stored_sample(place, file.size, file.frames) for place, _ in split.samples] if split.skips else []
-    return Download(bucket, path, [*samples, *spans])
+    may_have_sums = file.raw is None and file.frames is None and codec_of_name(file.path) is None
+    return Download(bucket, path, [*[find_sums_span(file.size)] * may_have_sums, *samples, *spans])

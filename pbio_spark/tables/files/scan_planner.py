@@ -58,7 +58,7 @@ class ScanPlanner:
     def _plan_request(self, scan: FileScan, request: ReadRequest) -> ReadPlan:
         size = sum(file.size for file in scan.files)
         described = scan.described
-        common = replace(request, pushdown=None, selection=replace(request.selection, query=""))
+        common = replace(request, pushdown=None)
         case = common, scan.files, scan.formats, described, resolve_strict(scan.options.strict)
         has_store = scan.options.format_store is not None  # It may have gained a version since the last query.
         planner = self._planner

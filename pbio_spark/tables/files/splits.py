@@ -22,7 +22,7 @@ from pbio_spark.engine.reading.small_files import TaskReader
 from pbio_spark.formats.store import FormatFinder
 from pbio_spark.storage.compressed import Decompressed, frames_of
 from pbio_spark.storage.version import FileVersion
-from pbio_spark.tables.files.changed import check_planned, check_size, check_sums, check_unchanged
+from pbio_spark.tables.files.changed import check_planned, check_size, check_unchanged, find_sums, telling_changes
 from pbio_spark.tables.files.format_lookup import EarlierFormats
 from pbio_spark.tables.files.length_readings import add_reading
 from pbio_spark.tables.files.listing import vanished_to_error
@@ -121,9 +121,7 @@ def read_split[T](
             if not is_stream:
                 check_planned(split, source, before)
                 split = Split(split.file, 0, sys.maxsize, 0) if is_open_ended else _with_frames(split, source)
-            if split.blocks:
-                check_size(split, source, before)  # or a truncated file would be a corrupt one, which may be tolerated
-            check_sums(split, source, before)
+            sums = find_sums(split, source, before) if options.checksums else ()
             parts: Iterable[tuple[int, int, int | None]] = kept_parts(split)
             if split.skips and not is_as_planned(split, source, before):
                 log.warning("%s has changed since its sidecar index was made, or meanwhile: nothing is skipped", path)
@@ -132,15 +130,15 @@ def read_split[T](
             earlier = EarlierFormats(source, split.file, plan, formats) if has_file_index else None
             for start, end, ordinal in parts:
                 anchors = tuple(anchor for anchor in split.anchors if start < anchor.offset <= end)
-                part = FilePart(path, start, end, ordinal, partition, split.records, anchors, split.file.raw)
+                part = FilePart(path, start, end, ordinal, partition, split.records, anchors, split.file.raw, sums)
                 # A part that ends inside its file must end at an item boundary, or records would be lost or repeated.
                 is_last = is_open_ended or end == split.file.size
                 errors = plan.errors if is_last else replace(plan.errors, tail="planned")
                 is_same = is_last and formats == plan.formats
                 finder = None if earlier is None else earlier.before(start)
-                yield from read(
-                    plan if is_same else replace(plan, formats=formats, errors=errors), part, source, finder
-                )
+                own = plan if is_same else replace(plan, formats=formats, errors=errors)
+                with telling_changes(split, source, before):
+                    yield from read(own, part, source, finder)
             after = FileVersion.of_open(source)
             check_size(split, source, after)
             if not is_stream:

@@ -1,10 +1,9 @@
-"""A file of a folder that is being written, and what its file index needs: split points, sums, ranges and a digest."""
+"""A file of a folder that is being written, and what its file index needs: split points, ranges and a digest."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, BinaryIO, cast
-from zlib import crc32
 
 import numpy as np
 
@@ -29,8 +28,8 @@ if TYPE_CHECKING:
 class OutputFile:
     """A file of records of one format. The suffix of `path` says how it is compressed.
 
-    With `index=ffs` it interleaves FFS's index. With `ranged`, the kernel for ranges of values, it gets a file index,
-    which has checksums if the options ask for them. It begins with the `comment`, if there is one.
+    With `index=ffs` it interleaves FFS's index. With `ranged`, the kernel for ranges of values, it gets a file index.
+    It begins with the `comment`, if there is one.
 
     Attributes:
         path: relative to the folder that it is written to, and to the one that it will be moved to.
@@ -53,14 +52,15 @@ class OutputFile:
         self.path, self.format = path, form
         self.records = self._size = 0
         self._points: list[SplitPoint] = []
-        self._summed, self._sums = options.checksums, [0]
         self._ranges = RangeMaker(form, ranged, with_texts=True) if ranged is not None else None
         self._digest = Digest() if ranged is not None else None
         self._file, codec = open_to_write(fs, full), codec_of_name(path)
         self._sampler = Sampler(self._file)
         stored = self._file if ranged is None else cast(BinaryIO, self._sampler)
         indexed = options.index == "ffs"
-        self._items = ItemWriter(stored, codec.name if codec else None, indexed=indexed, collect=self._collect)
+        self._items = ItemWriter(
+            stored, codec.name if codec else None, indexed=indexed, collect=self._collect, checksums=options.checksums
+        )
         if comment:
             self._items.comment(comment)
         self._items.describe(form)
@@ -78,7 +78,6 @@ class OutputFile:
                 self._items.add(self.format, items[start:end])
                 self._points.append(SplitPoint(self._size, self.records + row))
                 self._sampler.mark()
-                self._sums.append(0)
                 start = end
             self._items.add(self.format, items[start:])
         self.records += len(encoded.offsets) - 1
@@ -111,22 +110,19 @@ class OutputFile:
 
     def _collect(self, piece: bytes | memoryview) -> None:
         self._size += len(piece)
-        if self._summed:
-            self._sums[-1] = crc32(piece, self._sums[-1])
 
     def close(self) -> FileIndex | None:
         """Finish the file. Returns its file index, without a time, if it gets one."""
+        end = self._size
         self._items.close()
         if self._ranges is None:
             return None
         history, points = self.format.history, tuple(self._points)
         formats, counts = (self.format, *history), (self.records, *(0 for _ in history))
         ranges = limited([maker.made(len(points) + 1) for maker in (self._ranges, *map(RangeMaker, history))])
-        samples, sums = self._sampler.samples, tuple(self._sums) if self._summed else ()
-        digest = None if self._digest is None else self._digest.to_stored(self._size, self.records)
-        return FileIndex(
-            self._size, 0, formats, counts, points, True, samples, sums, ranges, self._items.frames, digest
-        )
+        samples = self._sampler.samples
+        digest = None if self._digest is None else self._digest.to_stored(end, self.records)
+        return FileIndex(self._size, 0, formats, counts, points, True, samples, (), ranges, self._items.frames, digest)
 
     @property
     def size(self) -> int:

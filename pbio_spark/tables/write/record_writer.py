@@ -66,7 +66,7 @@ _FIXED = frozenset({bool, int, float, str, bytes, type(None)})
 _DECIDED_BY_A_FORMAT = ("machine", "byte_order", "pointer_size", "nulls", "format_name", "transforms", "write_format")
 OF_ONE_FILE = (
     *_DECIDED_BY_A_FORMAT,
-    *("null_value", "compression", "format_store", "format_bodies", "strict", "kafka", "storage"),
+    *("null_value", "compression", "checksums", "format_store", "format_bodies", "strict", "kafka", "storage"),
 )
 _ALLOWED = tuple(map(option_name, OF_ONE_FILE))
 
@@ -133,7 +133,7 @@ def _open_writer(
     formats = list(beside) if isinstance(beside, Iterable) else [beside]
     for one in formats:
         check_format(one)
-    file = open_items(path, parsed.compression, append=append, indexed=indexed)
+    file = open_items(path, parsed.compression, append=append, indexed=indexed, checksums=parsed.checksums)
     try:
         for one in (form, *formats):
             file.describe(one)
@@ -158,7 +158,7 @@ def write_file(
     _check_options(given, path)
     placement = place_rows(resolve_write(options, schema, _read_target(path, options, schema)))
     encoder, rows, written_units = PlacedEncoder(placement, options), 0, dict[units.Path, str]()
-    file = open_items(path, options.compression, is_hidden=True)
+    file = open_items(path, options.compression, is_hidden=True, checksums=options.checksums)
     try:
         if placement.origin is not None:
             file.comment(placement.origin.to_comment())

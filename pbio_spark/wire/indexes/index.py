@@ -292,14 +292,18 @@ class IndexWriter:
         self._buffer[self._cursor : self._cursor + length] = entry
         self._cursor += length if kind == FORMAT_ENTRY else length + 3 & ~3
 
-    def flush(self) -> None:
-        """Writes the current block over the space reserved for it, and returns to the end of the file."""
+    def flush(self, following: int = 0) -> None:
+        """Writes the current block over the space reserved for it, and returns to the end of the file.
+
+        Args:
+            following: the bytes of a comment that will end the file.
+        """
         if self._block < 0:
             return
         end = self._file.tell()
         last = (self._records - 1) & 0xFFFFFFFF
         self._buffer[self._cursor : self._cursor + 4] = END.to_bytes(4)
-        HEAD.pack_into(self._buffer, 0, int.from_bytes(BLOCK_WORD), end, self._first, last)
+        HEAD.pack_into(self._buffer, 0, int.from_bytes(BLOCK_WORD), end + following, self._first, last)
         self._file.seek(self._block)
         self._file.write(self._buffer)
         self._file.seek(end)

@@ -128,7 +128,8 @@ class FileIndex:
         points: places to split, ascending and at least `STEP` apart; neither the start nor the end.
         is_whole: whether the file index covers the whole file, or only its head.
         samples: checksums of the file's bytes at its start, at each point, and at its end; see `with_samples`.
-        sums: CRC-32 of all bytes before the first point, between points, and after the last; () without checksums.
+        sums: CRC-32 of all bytes before the first point, between points, and after the last; made by `pbio index`,
+            and by writers up to release 1.8.0.
         ranges: of each format, what its records hold in each of these blocks; () without.
         frames: of a compressed file. If they were not looked for, `size` is that of the file as it is stored.
         digest: of its records, if a writer or `pbio index` has made the file index.
@@ -193,6 +194,12 @@ class FileIndex:
         known = dict(zip(self.points, self.samples[1:], strict=False))
         wanted = {0: self.samples[0], self.size: self.samples[-1]} | {point.offset: known[point] for point in points}
         return all(sample_of(source, place, self.size) == sample for place, sample in sorted(wanted.items()))
+
+    def is_replaced_by(self, source: BinaryIO) -> bool:
+        """Whether a file of the indexed size is another one, and not a damaged one: it differs at both ends."""
+        if self.stored_size < 2 * END_SAMPLE or not self.samples:
+            return False
+        return all(sample_of(source, place, self.size) != self.sample_at[place] for place in (0, self.size))
 
 
 def sampled(place: int, size: int) -> range:
@@ -407,7 +414,7 @@ def read_sidecar(fs: AbstractFileSystem, path: str, version: FileVersion, *, che
         file_index = replace(file_index, modified=modified)
         if not file_index.is_of(version):
             message = "%s has %d bytes, so its checksums, which are of %d, are not compared; run `pbio index`"
-            log.warning(message, full_path(fs, path), version.size, file_index.stored_size)
+            log.info(message, full_path(fs, path), version.size, file_index.stored_size)
     # A store may list milliseconds, but states the time of a single object in whole seconds.
     if not is_local(fs) and min(modified, file_index.modified) == max(modified, file_index.modified) // 1:
         file_index = replace(file_index, modified=modified)
@@ -426,7 +433,7 @@ def find_sidecar(
     except PbioError as error:
         if error.code == "PBIO_NO_PERMISSION":
             log.warning(
-                "%s: not permitted to look for its sidecar index: no checksums are compared", full_path(fs, path)
+                "%s: not permitted to look for its sidecar index, which may have checksums", full_path(fs, path)
             )
         elif error.code in PASSING:
             raise

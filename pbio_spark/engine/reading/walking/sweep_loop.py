@@ -1,6 +1,6 @@
 """The compiled loop of a sweep, and the tables with which `sweep` calls it.
 
-For each window of a file, the loop takes these steps:
+The loop reads a file window by window. `hash_window` adds each to the file's `BlockCheck`, and these steps follow:
 
 1. `sort_records` checks each header by the walk's rules, and appends the record to the *list* of its lane. A list has
    the start, the end and the number of each record, in three arrays that are `APART` bytes apart.
@@ -31,6 +31,7 @@ from pbio_spark.engine.reading.walking.walk import (
     PREFETCH,
     RECORD_HEAD,
 )
+from pbio_spark.wire.block_check import OF_CHECK
 
 LARGEST_WINDOW = 256 << 10
 APART = LARGEST_WINDOW // 2 + 320
@@ -55,9 +56,10 @@ order, kept                for each row in the order of the file: its index amon
 offsets, afters, numbers   `ItemPlaces`
 counts                     the records of each format
 """
-OF_SWEEP = ("descriptor", "size", "data", "scratch", "lanes", "last_lane", "lane_of", *LOOKUP)
+OF_SWEEP = ("descriptor", "check", "size", "data", "scratch", "lanes", "last_lane", "lane_of", *LOOKUP)
 """These entries come last, and stay the same for all calls.
 
+descriptor, check     `SweptFile`
 size, data, scratch   the window, and two arrays that each step may use
 lanes, last_lane      the rows of `OF_LANE`. The last lane has the records that are not selected, and gives no rows.
 lane_of               the address of the lane of each format, or 0. The entry before the first is 0, for unknown IDs.
@@ -259,7 +261,28 @@ def finish_order(table):
     return 0
 """
 
-SOURCE = f"""{_SORT}
+# At a block that does not match it stays, so that the check raises the error.
+_HASH = f"""
+@early
+def hash_window(check, offset, data, after):
+{_load(OF_CHECK, "check", 1)}
+    while (block < blocks) & (offset <= position) & (position < after):
+        block_end = load_int64(sums + 16 * block)
+        stop = min(block_end, after)
+        call_c(update, state, data + position - offset, stop - position)
+        position = stop
+        if stop == block_end:
+            if call_c(digest, state, 0, 0) != load_int64(sums + 16 * block + 8):
+                break
+            call_c(reset, state, 0, 0)
+            block += 1
+    store_int64(check, position)
+    store_int64(check + 8, block)
+    return 0
+"""
+
+SOURCE = f"""{_HASH}
+{_SORT}
 {_BOUND}
 {_CALL}
 {_ORDER}
@@ -270,7 +293,10 @@ def kernel(most, table):
     while (room > 0) & (offset < pause):
         for lane in range(lanes, last_lane + 1, {_LANE_BYTES}):
             store_int64(lane + {_CURSOR}, load_int64(lane + {8 * OF_LANE.index("listed")}))
-        taken, used = sort_records(data + read_at(descriptor, data, min(size, end - offset), offset), room, table)
+        filled = read_at(descriptor, data, min(size, end - offset), offset)
+        if check != 0:
+            hash_window(check, offset, data, offset + filled)
+        taken, used = sort_records(data + filled, room, table)
         if taken == 0:
             break
         store_int64(windows, offset)

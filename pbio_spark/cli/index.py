@@ -4,12 +4,19 @@ from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import PurePath
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated, BinaryIO
 
 import typer
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import Files, printable, progress_bar, report
+from pbio_spark.storage.locations import full_path, locate
+from pbio_spark.wire.block_check import BlockCheck
+from pbio_spark.wire.checksums import read_sums
+from pbio_spark.wire.indexes.sidecar import FileIndex, load_sidecar, write_sidecar
+
+if TYPE_CHECKING:
+    from pbio_spark.tables.files.listing import ListedFile
 
 
 def index(
@@ -32,13 +39,9 @@ def index(
     from pbio_spark.storage.compressed import decompressed, frames_of
     from pbio_spark.storage.errors import translated
     from pbio_spark.storage.files import opened_as_stored
-    from pbio_spark.storage.locations import full_path, locate
     from pbio_spark.tables.files.indexing import index_file
-    from pbio_spark.tables.files.listing import ListedFile, list_files
+    from pbio_spark.tables.files.listing import list_files
     from pbio_spark.tables.options.options import Options
-    from pbio_spark.wire.block_check import BlockCheck
-    from pbio_spark.wire.checksums import read_sums
-    from pbio_spark.wire.indexes.sidecar import FileIndex, load_sidecar, write_sidecar
     from pbio_spark.wire.indexes.summary import Summarized, add_to_summary
 
     def file_index_of(file: ListedFile) -> FileIndex:
@@ -48,13 +51,7 @@ def index(
             file_index, error = index_file(replace(file, frames=frames_of(source)), source, ranged=True)
             if error is not None:
                 raise error
-            if sums := read_sums(source, file.path):
-                BlockCheck(source, file.path, sums).finish(file.size)
-                return file_index
-            earlier = load_sidecar(*locate(file.path)) if file.has_sidecar and not checksums else None
-            for block in (blocks := earlier.blocks if earlier else ()):
-                block.check(source, file.path)
-            return file_index.with_sums(source) if checksums or blocks else file_index
+            return _add_sums(file_index, file, source, is_anew=checksums)
 
     failed, indexed = False, list[Summarized]()
     with progress_bar() as bar:
@@ -77,3 +74,16 @@ def index(
             add_to_summary(fs, root, below, is_kept=lambda path: False)
     if failed:
         raise typer.Exit(1)
+
+
+def _add_sums(file_index: FileIndex, file: ListedFile, source: BinaryIO, *, is_anew: bool) -> FileIndex:
+    """The index with the checksums that it needs. Raises PBIO_CHECKSUM, so that no index describes damage."""
+    if sums := read_sums(source, file.path):
+        BlockCheck(source, file.path, sums).finish(sums[-1].end)
+        return file_index
+    earlier = load_sidecar(*locate(file.path)) if file.has_sidecar and not is_anew else None
+    blocks = () if earlier is None else earlier.blocks
+    if earlier is not None and not earlier.is_replaced_by(source):
+        for block in blocks:
+            block.check(source, file.path)
+    return file_index.with_sums(source) if is_anew or blocks else file_index

@@ -57,13 +57,13 @@ def verify(
         anchors = () if file_index is None else file_index.points
         source = cast(BinaryIO, scanner.window.source)  # `each_file` has opened it
         lies = () if file_index is None else range_problems(name, source, file_index)
-        comparison = Comparison(name, source, stored)
-        for problem in chain(Walk(scanner, anchors).problems(), comparison.problems(), lies):
+        sums = ChecksumReport(name, source, stored)
+        for problem in chain(Walk(scanner, anchors).problems(), sums.problems(), lies):
             report(problem)
             sound = False
         if sound and not quiet:
             counts = f"formats: {len(scanner.formats)}, records: {scanner.ordinal}"
-            print(f"{printable(name)}: {comparison.describe(counts)}")
+            print(f"{printable(name)}: {sums.describe(counts)}")
         return sound
 
     each_file(files, check, is_strict=True)
@@ -143,7 +143,7 @@ def file_index_of(path: str) -> FileIndex | None:
     return None if entry is None or find_sidecar(fs, plain) is None else read_sidecar(fs, plain, entry.version)
 
 
-class Comparison:
+class ChecksumReport:
     """Compares a file with its own checksums, or else with those of its sidecar index."""
 
     def __init__(self, path: str, source: BinaryIO, stored: FileIndex | None) -> None:

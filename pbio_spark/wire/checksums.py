@@ -3,12 +3,14 @@
     pbio.sums/1 <end of a block><its XXH3> ... <XXH3 of the rest of this item> <size of the file>/1
 
 All numbers are hexadecimal, of 12 or 16 digits. The blocks cover all bytes before the comment. Since the sums travel
-with the file, they hold for any copy, and go when it is replaced. A file that has grown or was cut has none.
+with the file, they hold for any copy, and go when it is replaced. A file that was cut, or that another program has
+appended to, has none.
 """
 
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
 from typing import Any, BinaryIO, NamedTuple
 
 from xxhash import xxh3_64, xxh3_64_hexdigest
@@ -53,11 +55,7 @@ def may_be_sums(start: int, size: int) -> bool:
 
 
 def sums_to_item(blocks: list[BlockSum]) -> bytes:
-    """The item that follows some blocks.
-
-    >>> sums_to_item([BlockSum(4, 255)])[4:]
-    b'pbio.sums/1 00000000000400000000000000ff DIGEST 000000000051/1\\x00'
-    """
+    """The item that follows some blocks."""
     length = _FRAME + _ENTRY * len(blocks)
     before = _make_head(length) + b"".join(b"%012x%016x " % block for block in blocks)
     after = _END % (blocks[-1].end + length)
@@ -113,7 +111,7 @@ def mismatch_to_error(start: int, end: int, name: str) -> PbioError:
 
 
 class SummingFile:
-    """A file to write from its start, which hashes what passes. A block ends with the piece that makes it full.
+    """A file to write, which hashes what passes. A block ends with the piece that makes it full.
 
     Args:
         is_patched: its writer goes back to fill in an index block. What it has written counts once it has returned.
@@ -129,6 +127,22 @@ class SummingFile:
         self._patch_at: int | None = None
         self._unfinished = 0
         """How many writes an exception has ended, after which it is unknown what the file has."""
+
+    def resume(self, stored: BinaryIO, blocks: Sequence[BlockSum], patched: int | None) -> None:
+        """Go on at the end of a file, which begins with some full blocks.
+
+        Args:
+            stored: the file, to read.
+            patched: the offset of the index block that the writer will fill in.
+        """
+        self._blocks = list(blocks)
+        self._start = self._hashed = blocks[-1].end if blocks else 0
+        stop = stored.seek(0, os.SEEK_END) if patched is None else patched
+        stored.seek(self._start)
+        while self._hashed < stop and (data := stored.read(min(BLOCK, stop - self._hashed))):
+            self._add(data)
+        if self._open is not None:
+            self._open += stored.read()
 
     def write(self, data: Any) -> int:
         self._unfinished += 1

@@ -24,7 +24,8 @@ from pbio_spark.storage.files import abandon, is_pipe, is_upload, open_to_write,
 from pbio_spark.storage.growing import GrowingFile
 from pbio_spark.storage.locations import full_path, is_local, locate
 from pbio_spark.wire.attributes import Attribute, attributes_to_bytes
-from pbio_spark.wire.checksums import SummingFile
+from pbio_spark.wire.block_check import BlockCheck
+from pbio_spark.wire.checksums import SummingFile, read_sums
 from pbio_spark.wire.container import ITEM_HEAD, MAGIC, Item, ItemKind, Scanner, TruncatedError
 from pbio_spark.wire.encode import encode
 from pbio_spark.wire.header import check_header
@@ -249,7 +250,7 @@ class ItemWriter:
     """Encoded items -> a file, with its formats, index and compression. As a context, it abandons the file on an error.
 
     Takes and raises what `FileWriter` does. `collect` sees each piece before it is compressed, apart from index blocks.
-    With `checksums`, a file that it has begun ends with them, unless it is compressed: frames have their own.
+    With `checksums`, the file ends with them, unless it is compressed, or is continued and has had none.
 
     A signal leaves each record written with its entry in the index, or not written. It can divide only a write to a
     stuck file, and from then on each call raises PBIO_OUTCOME_UNKNOWN.
@@ -283,15 +284,14 @@ class ItemWriter:
             is_begun = append and self._file.seek(0, os.SEEK_END) > 0
             if is_begun:
                 with opened_as_stored(name) if self._on_disk else nullcontext(self._file) as stored:
-                    codec = self._go_on(stored, compression)
+                    codec = self._go_on(stored, compression, checksums=checksums)
             else:
                 codec = codec_to_write(compression, name, indexed=indexed)
             if codec is not None:
                 self._file = cast("BinaryIO", Compressing(self._file, codec, self._steps.step))
                 self._whole_size = math.inf
             elif checksums and not is_begun:
-                self._summing = SummingFile(self._file, is_patched=indexed)
-                self._file = cast("BinaryIO", self._summing)
+                self._start_summing()
                 self._index = IndexWriter(self._file) if indexed else None
             if not is_begun:
                 self._write(MAGIC)
@@ -447,7 +447,20 @@ class ItemWriter:
         if self._collect is not None:
             self._collect(piece)
 
-    def _go_on(self, stored: BinaryIO, compression: str | None) -> Codec | None:
+    def _start_summing(self) -> SummingFile:
+        self._summing = SummingFile(self._file, is_patched=self.is_indexed)
+        self._file = cast("BinaryIO", self._summing)
+        return self._summing
+
+    def _resume_summing(self, source: BinaryIO, name: str, last: Item | None) -> None:
+        """The blocks that change get new checksums, once they have matched their old ones."""
+        if sums := read_sums(source, name):
+            patched = None if last is None else last.offset
+            kept = [block for block in sums[:-1] if patched is None or block.end <= patched]
+            BlockCheck(source, name, sums, kept[-1].end if kept else 0).finish(sums[-1].end)
+            self._start_summing().resume(source, kept, patched)
+
+    def _go_on(self, stored: BinaryIO, compression: str | None, *, checksums: bool) -> Codec | None:
         """Prepare to continue the file, and return its codec."""
         name, indexed = str(getattr(self._file, "name", "")), self._index is not None
         stored.seek(0)
@@ -472,10 +485,15 @@ class ItemWriter:
                 file=scanner.window.name,
                 hint=f"append with indexed={not indexed}",
             )
+        file = self._file
+        if checksums:
+            self._resume_summing(source, name, last)
         if last is not None:
             self._index = IndexWriter.resume(self._file, read_block(scanner, last), scanner)
+        elif indexed:
+            self._index = IndexWriter(self._file)
         self._formats = scanner.formats
-        self._file.seek(0, os.SEEK_END)
+        file.seek(0, os.SEEK_END)
         return codec
 
     def abandon(self) -> None:

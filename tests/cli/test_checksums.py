@@ -11,7 +11,7 @@ import pyarrow as pa
 import pytest
 
 from ecode.types import FLOAT64, INT64, Array, Field, record
-from pbio_spark import open_writer, read_arrow
+from pbio_spark import open_writer
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.storage import files as storage_files
@@ -24,7 +24,6 @@ from pbio_spark.wire import Scanner
 from pbio_spark.wire.indexes.sidecar import STEP
 from tests.command import Ran
 from tests.plans import plan_of
-from tests.spark.by_hand import save
 
 Pbio = Callable[..., Ran]
 
@@ -37,7 +36,7 @@ SPLIT = Options(max_partition_bytes=STEP)
 def path(tmp_path: Path, pbio: Pbio) -> Path:
     """A file of several blocks, with checksums beside it."""
     path = tmp_path / "a.ffs"
-    with open_writer(path, FORM) as writer:
+    with open_writer(path, FORM, checksums=False) as writer:
         writer.write(pa.table({"n": range(COUNT), "values": [np.full(1 << 16, float(n)) for n in range(COUNT)]}))
     assert pbio("index", "--checksums", path).code == 0
     return path
@@ -110,8 +109,8 @@ def test_a_file_that_has_grown_keeps_the_checksums_of_its_start(path, pbio, capl
     with open_writer(path, FORM, append=True) as writer:
         writer.write({"n": COUNT, "values": np.zeros(1 << 16)})
     assert read(path) == list(range(COUNT + 1))
-    assert "are not compared" in caplog.text
-    assert pbio("verify", path).code == 0
+    assert not caplog.messages
+    assert "bytes were not checked" in pbio("verify", path).out
     flip(path, 100_000)
     assert "PBIO_CHECKSUM" in pbio("verify", path).err
 
@@ -124,14 +123,13 @@ def test_a_rewritten_file_has_no_checksums(path: Path, pbio: Pbio) -> None:
     assert pbio("verify", path).code == 0
 
 
-@pytest.mark.parametrize("rows", [100, 15_000], ids=["one block", "four"])
-def test_a_write_with_checksums_stores_them(tmp_path: Path, rows: int) -> None:
-    save(tmp_path, pa.record_batch({"n": range(rows), "text": ["x" * 1000] * rows}), checksums=True)
-    (path,) = tmp_path.glob("*.ffs")
-    assert read_arrow(path)["n"].to_pylist() == list(range(rows))
-    flip(path, path.read_bytes().index(b"xx", path.stat().st_size // 2))
-    with pytest.raises(PbioError, match="PBIO_CHECKSUM"):
-        read_arrow(path)
+@pytest.mark.more
+def test_a_file_that_another_program_has_replaced_at_its_size_is_no_damage(path: Path, pbio: Pbio) -> None:
+    with open_writer(other := path.with_name("_other.ffs"), FORM, checksums=False) as writer:
+        writer.write(pa.table({"n": range(1, COUNT + 1), "values": [np.ones(1 << 16)] * COUNT}))
+    other.replace(path)
+    assert read(path) == list(range(1, COUNT + 1))
+    assert pbio("verify", path).code == pbio("index", path).code == 0
 
 
 @pytest.mark.more

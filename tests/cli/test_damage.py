@@ -54,7 +54,8 @@ def test_verify_lists_all_damage(pbio: Pbio, tmp_path: Path, known: str) -> None
 def test_verify_says_that_a_file_is_sound(pbio: Pbio, readings: Path) -> None:
     ran = pbio("verify", readings)
     assert (ran.code, ran.err) == (0, "")
-    assert ran.out == f"{readings}: valid (formats: 2, records: 4, checksums: none to compare)\n"
+    unchecked = "it has no checksums, so its values were not checked"
+    assert ran.out == f"{readings}: well-formed (formats: 2, records: 4); {unchecked}\n"
     assert pbio("verify", "-q", readings).out == ""
 
 

@@ -1,6 +1,7 @@
 """The hints of reads, and the defaults that the reference prints."""
 
 import re
+import struct
 import subprocess
 from ast import literal_eval
 from dataclasses import fields
@@ -112,6 +113,16 @@ def read_with_metadata(text):
     return read(schema=pa.schema([pa.field("x", pa.float64(), metadata=literal_eval(text))]))
 
 
+def with_late_column():
+    put({"r": {"x": "float64", "text": "string"}}, {"x": 1, "text": "long" * 500_000})
+    with pbio.open_writer("in/1.ffs", {"r": {"x": "float64", "y": "int32"}}, append=True) as writer:
+        writer.write({"x": 5, "y": 7})
+
+
+flipped = edited(
+    lambda data: data.replace(struct.pack("d", 3), struct.pack("d", 5)),
+    partial(put, PLAIN, {"x": 1}, {"x": 3}),
+)
 latin = edited(lambda data: data.replace(b"word", b"w\xf6rd"), partial(put, {"r": {"s": "string"}}, {"s": "word"}))
 pair = partial(put, {"r": {"x": "float64", "X": "float64"}}, {"x": 1, "X": 2})
 nested_pair = partial(put, {"r": {"p": "p"}, "p": {"x": "float64", "X": "float64"}}, {"p": {"x": 1, "X": 2}})
@@ -169,6 +180,8 @@ PROGRAMS = [
     ),
 ]
 FILES = [
+    Hint(read, r"checksums=\w+", BOTH, given=flipped),
+    Hint(lambda text: read(text)["y"], r"(scanLimit=\S+), so", [None, 7], "scanLimit=1", given=with_late_column),
     OfPlain(lambda path: read(path=path), r"such as (\S+),", BOTH, "", r"in/\1"),
     *(
         Hint(

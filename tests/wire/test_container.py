@@ -79,7 +79,7 @@ def test_a_growing_file_is_continued_by_the_same_scanner(tmp_path: Path) -> None
 
 def test_a_reserved_index_block_is_still_being_written() -> None:
     data = bytearray(sample(indexed=True))
-    block = next(item for item in scan(data)[0] if item.kind is ItemKind.INDEX)
+    *_, block = (item for item in scan(data)[0] if item.kind is ItemKind.INDEX)
     data[block.offset : block.end] = bytes(block.end - block.offset)
     for cut in (len(data), block.end, block.offset + 5):
         _, error = scan(bytes(data[:cut]))

@@ -93,8 +93,9 @@ def open_writer(
         indexed: interleave FFS's index blocks.
         beside: more formats for the file to describe, apart from the `history` of the records' format.
         options: writing options of the data source that apply to a single file: `machine`, `nullValue`, `formatStore`,
-            `strict`, `compression` (by default that of the suffix: .zst, .lz4, .gz, .bz2); for an Arrow schema also
-            `nulls`, `formatName`, `transforms`, `writeFormat`. `storage_options` are for the file system of a URL.
+            `strict`, `checksums`, `compression` (by default that of the suffix: .zst, .lz4, .gz, .bz2); for an Arrow
+            schema also `nulls`, `formatName`, `transforms`, `writeFormat`. `storage_options` are for the file system of
+            a URL.
 
     Raises:
         PbioError: PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION, PBIO_UNSUPPORTED_TYPE, PBIO_BAD_TYPE, PBIO_BAD_NAME,

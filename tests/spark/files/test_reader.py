@@ -107,9 +107,7 @@ def test_the_reader_meets_a_second_name_after_the_head(tmp_path: Path) -> None:
         load(tmp_path, scanLimit=1)
 
 
-def test_columns_beyond_what_planning_walked_are_reported_once(
-    tmp_path: Path, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_columns_beyond_what_planning_walked_are_an_error(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     long = record("reading", [Field("n", INT32), Field("t", STRING)])
     point = Struct("point", (Field("x", INT32),))
     fields = [Field("n", INT32), Field("t", STRING), Field("at", Ref("point")), Field("more", INT32)]
@@ -118,17 +116,12 @@ def test_columns_beyond_what_planning_walked_are_reported_once(
     last = {"n": 9, "t": "", "at": {"x": 1}, "more": 2}
     for name in "ab":
         file_of(tmp_path / name, *records, (formatted(inner), last), (formatted(inner, "be32"), last))
-    rows = load(tmp_path, scanLimit=1)
+    with pytest.raises(PbioError, match=r"\[PBIO_LEFT_OUT\].*at, more") as caught:
+        load(tmp_path, scanLimit=1, mode="DROPMALFORMED", ignoreCorruptFiles=True, strict=False)
+    assert caught.value.file == str(tmp_path / "a")
+    assert [row["more"] for row in load(tmp_path)] == [None, None, None, None, 2, 2] * 2
+    rows = load(tmp_path, schema=StructType([StructField("n", LongType())]), scanLimit=1)
     assert [row["n"] for row in rows] == [0, 1, 2, 3, 9, 9] * 2
-    assert set(rows[0]) == {"n", "t"}
-    (told,) = [one.getMessage() for one in caplog.records if "scanLimit" in one.getMessage()]
-    assert told.startswith(str(tmp_path / "a"))
-    assert "lack, because planning stopped before them: at, more (format reading)" in told
-    load(tmp_path, scanLimit=1)
-    assert len([one for one in caplog.records if "scanLimit" in one.getMessage()]) == 2
-    caplog.clear()
-    load(tmp_path)
-    load(tmp_path, schema=StructType([StructField("n", LongType())]), scanLimit=1)
     assert "scanLimit" not in caplog.text
 
 

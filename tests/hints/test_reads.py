@@ -119,9 +119,14 @@ def with_late_column():
         writer.write({"x": 5, "y": 7})
 
 
+def write_summed():
+    Path("in").mkdir()
+    pbio.write(pa.table({"x": [1.0, 3.0]}), "in/1.ffs")
+
+
 flipped = edited(
     lambda data: data.replace(struct.pack("d", 3), struct.pack("d", 5)),
-    partial(put, PLAIN, {"x": 1}, {"x": 3}),
+    write_summed,
 )
 latin = edited(lambda data: data.replace(b"word", b"w\xf6rd"), partial(put, {"r": {"s": "string"}}, {"s": "word"}))
 pair = partial(put, {"r": {"x": "float64", "X": "float64"}}, {"x": 1, "X": 2})

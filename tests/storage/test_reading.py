@@ -166,7 +166,7 @@ def test_the_right_to_one_object_is_enough(s3, caplog):
     s3.put("data/a.ffs", file_of(1))
     s3.answer = lambda request: None if request.key == "data/a.ffs" and request.kind != "LIST" else DENIED
     assert s3.read("data/a.ffs") == [1]
-    assert "no checksums are compared" in caplog.text
+    assert "not permitted to look for its sidecar" in caplog.text
     assert command(s3, "verify", f"{s3.root}/data/a.ffs").exit_code == 0
 
 

@@ -100,5 +100,5 @@ def _download_of(split: Split) -> Download | None:
         parts = [range(split.start, split.end)]
     spans = parts if file.frames is None else list(map(file.frames.stored_span, parts))
     samples = [stored_sample(place, file.size, file.frames) for place, _ in split.samples] if split.skips else []
-    may_have_sums = file.raw is None and file.frames is None and codec_of_name(file.path) is None
+    may_have_sums = bool(spans) and file.raw is None and file.frames is None and codec_of_name(file.path) is None
     return Download(bucket, path, [*[find_sums_span(file.size)] * may_have_sums, *samples, *spans])

@@ -275,7 +275,7 @@ def test_records_that_contain_ffs_bytes(tmp_path, monkeypatch, compare):
 
 def test_a_string_without_its_nul_does_not_end_in_the_next_record(tmp_path, compare):
     path = tmp_path / "a.ffs"
-    with pbio.open_writer(path, {"row": {"text": "string"}}) as writer:
+    with pbio.open_writer(path, {"row": {"text": "string"}}, checksums=False) as writer:
         writer.write({"text": "the end" if number == 400 else "t"} for number in range(3000))
     path.write_bytes(path.read_bytes().replace(b"the end\0", b"the end!"))
     assert compare(path, mode="DROPMALFORMED", recordsPerBatch=200) > 500

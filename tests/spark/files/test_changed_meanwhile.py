@@ -32,7 +32,7 @@ LARGE = pbio.Format.of(pbio.parse_record({"large": {"n": "int64", "text": "strin
 
 
 def write(path: Path, records: int, first: int = 0) -> Path:
-    with pbio.open_writer(path, LOAD) as writer:
+    with pbio.open_writer(path, LOAD, checksums=False) as writer:
         writer.write([{"x": first + n, "text": "a" * 50} for n in range(records)])
     return path
 

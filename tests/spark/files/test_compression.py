@@ -51,7 +51,7 @@ def table(count: int, start: int = 0) -> pa.RecordBatch:
 
 
 def write(path: Path | str, count: int, start: int = 0, **options: object) -> None:
-    with pb.open_writer(path, N, **options) as writer:
+    with pb.open_writer(path, N, checksums=False, **options) as writer:
         writer.write(table(count, start))
 
 

@@ -168,7 +168,7 @@ def test_a_log_that_is_indexed_after_a_part_was_read(tmp_path):
 
 
 def test_a_change_that_keeps_size_time_and_samples_outdates_the_digest(tmp_path):
-    (path,) = write(tmp_path)
+    (path,) = write(tmp_path, checksums=False)
     before, data = path.stat(), path.read_bytes()
     old, new = (n.to_bytes(8, "little") for n in (ROWS // 2, 123_456_789))
     while path.stat().st_ctime_ns == before.st_ctime_ns:

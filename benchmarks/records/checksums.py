@@ -52,7 +52,7 @@ def compare(what: str, table: pa.Table, options: dict[str, Any], scans: dict[str
             shutil.rmtree(write(checksums=checksums))
 
         summed, plain = write(checksums=True), write(checksums=False)
-        seconds = side_by_side(*(partial(write_and_remove, checksums=has_sums) for has_sums in (True, False)), 9)
+        seconds = side_by_side(partial(write_and_remove, checksums=True), partial(write_and_remove, checksums=False), 9)
         yield Row(f"write: {what}", "no checksums", *seconds, len(table), goal=OF_WRITE)
         for name, chosen in scans.items():
             ours, theirs = partial(scan, summed, **chosen), partial(scan, plain, checksums=False, **chosen)

@@ -143,7 +143,7 @@ def test_no_flipped_bit_gives_a_wrong_value(tmp_path, way, rows, count):
         code = check_rows(lambda place=place: pbio.read_batches(place), rows)
         assert code or path not in data or way in COMPRESSED, (offset, bit)
         check_counts(place, rows)
-        limits = {"maxBytesPerTrigger": max(size // 3, 2000)} if number % 2 else {}
+        limits = {"maxBytesPerTrigger": data[0].stat().st_size // 3 + 2000} if number % 2 else {}
         # A frame with a damaged length looks unfinished, so by default a stream would wait for its rest.
         limits |= {"truncatedTail": "error"} if way in COMPRESSED else {}
         check_rows(lambda place=place, limits=limits: stream(place, **limits), rows)
@@ -167,6 +167,16 @@ def test_every_writer_stores_checksums(tmp_path, run, way):
     assert pbio.read_arrow(path, checksums=False)["amount"][0].as_py() == 80904192.0
     assert "80904192" in run("cat", "--columns", "amount", "--checksums", "false", path).out
     assert "80904192" in run("cat", "--skip-bad", path).out
+
+
+@pytest.mark.more
+@pytest.mark.parametrize("codec", ["lz4", "gzip"])
+def test_a_limit_delivers_no_row_of_a_frame_that_its_codec_has_not_checked(tmp_path, codec):
+    random = Random(0)
+    rows = make_rows(4000).set_column(2, "text", pa.array([random.randbytes(400).hex() for _ in range(4000)]))
+    path = write(tmp_path, rows, codec)
+    flip(path, 2000)
+    assert collect(lambda: stream(tmp_path, maxBytesPerTrigger=10_000)) == ([], "PBIO_BAD_COMPRESSION")
 
 
 def test_converted_json_lines_have_checksums(tmp_path, run):

@@ -20,9 +20,11 @@ from pyspark.sql.types import (
     StructField,
     StructType,
 )
+from typer.testing import CliRunner
 
 from ecode.types import CHAR, INT32, STRING, UINT64, Array, Field, Ref, Struct, record
 from pbio_spark.base.errors import PbioError
+from pbio_spark.cli import app
 from pbio_spark.formats.store import FolderStore
 from pbio_spark.wire import FileWriter, encode
 from tests.spark.local import load, plan, source
@@ -123,6 +125,8 @@ def test_columns_beyond_what_planning_walked_are_an_error(tmp_path: Path, caplog
     rows = load(tmp_path, schema=StructType([StructField("n", LongType())]), scanLimit=1)
     assert [row["n"] for row in rows] == [0, 1, 2, 3, 9, 9] * 2
     assert "scanLimit" not in caplog.text
+    assert CliRunner().invoke(app, ["index", str(tmp_path)]).exit_code == 0
+    assert load(tmp_path, scanLimit=1) == load(tmp_path)
 
 
 def test_a_reader_format_need_not_have_records_nor_be_read(tmp_path: Path) -> None:

@@ -40,6 +40,7 @@ INTRODUCTIONS = {
     DoubtSubject.STEPS: "An *entry* is [one step in the option `transforms`](versions.md#entries-of-transforms). See "
     "also [expressions](versions.md#expressions) and [warnings about code](../code.md#warnings-about-code).",
     DoubtSubject.STREAMS: "See [batches and restarts](streams.md#batches-and-restarts).",
+    DoubtSubject.FOLDERS: "See [subfolders](spark.md#subfolders).",
     DoubtSubject.ARRIVALS: "See [the rules of completeness](completeness.md), and those of "
     "[C logs in a stream](c-logs.md#in-a-stream).",
     DoubtSubject.C_LOGS: "See [the machine that wrote the log](../c-logs.md#the-machine-that-wrote-the-log) and "

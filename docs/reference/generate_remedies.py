@@ -47,8 +47,8 @@ REMEDIES = {
     "objects such as `a//b` and `a/./b` to other keys.",
     "PBIO_CANNOT_MERGE": "[Give the changes](../versions.md#records-without-a-transform), or choose a `formatId`.",
     "PBIO_CHANNEL_SPACE": "Give the option `channel`, and write plain files elsewhere.",
-    "PBIO_CHECKSUM": "This fails in every `mode`; `ignoreCorruptFiles` skips the task's part. After an append or a "
-    "rewrite, but not a copy, run `pbio index --checksums`. Streams do not check.",
+    "PBIO_CHECKSUM": "This fails in every `mode`; `ignoreCorruptFiles` skips the rest of the task's part, and "
+    "`checksums=false` reads the file as it is. See [Checksums](operating.md#checksums).",
     "PBIO_DELETED_ROWS": "Read the table with `deltalake` or Spark. To convert the file as it is, copy it elsewhere.",
     "PBIO_EVENTS_GONE": '`failOnDataLoss=false` continues. `keep="subscribed"` with `subscriber` prevents removal.',
     "PBIO_NOT_EMPTY": "An overwrite is also refused if old records would remain. Choose another folder.",

@@ -126,13 +126,6 @@ class DoubtKind(Enum):
         "it.",
         "Have the file sent again whole, or give `acceptDoubts=vanished`.",
     )
-    DAMAGED_REST = DoubtRow(
-        DoubtSubject.ARRIVALS,
-        "PBIO_BAD_ITEM",
-        "A file has a zeroed sector, or corrupt bytes that an earlier run has passed over, and all that follows is "
-        "left out.",
-        "Have the file sent again to the same path, or give `ignoreCorruptFiles`.",
-    )
     STRUCT_RESIZED = DoubtRow(
         DoubtSubject.ARRIVALS,
         "PBIO_DOUBTFUL_LAYOUT",

@@ -101,7 +101,7 @@ CODES: dict[str, str] = {
     "PBIO_CONCURRENT_WRITE": "Another job overwrites the same rows at the same time; this write has not happened.",
     "PBIO_OTHER_BATCH": "A batch has the number of a batch that was written, but other rows.",
     "PBIO_NOT_DELIVERED": "Events are published, but some subscribers have not acknowledged them in time.",
-    "PBIO_OVERWRITES_ITSELF": "A query overwrites files that it reads.",
+    "PBIO_OVERWRITES_ITSELF": "A query overwrites files that it reads, or would erase what its read has left out.",
     "PBIO_NOT_EMPTY": "A folder for a new channel space, a new table or an overwrite holds other files.",
     "PBIO_NO_PERMISSION": "The file system does not let this program read or write there.",
     "PBIO_NO_ROOM": "A file does not fit: the disk is full, or a quota is used up.",
@@ -129,7 +129,8 @@ CODES: dict[str, str] = {
     "PBIO_CHANNEL_SPACE": "The folder is a channel space: read and write its channels.",
     "PBIO_CHECKSUM": "The bytes of a file do not match its checksum.",
     "PBIO_FILE_CHANGED": "A file was replaced or rewritten while a query reads it, so its rows would be mixed.",
-    "PBIO_LEFT_OUT": "A read would leave out a subfolder. As a warning, it names files older than `maxFileAge`.",
+    "PBIO_LEFT_OUT": "A read would leave out a subfolder, or a column that appears beyond `scanLimit`. "
+    "As a warning, it names files older than `maxFileAge`.",
     "PBIO_NAME_COLLISION": "Two columns have the same name, or names that differ only in case.",
     "PBIO_NEW_COLUMNS": "A running stream with `pbio.schemaLocation` needs more columns; a new `load()` has them.",
     "PBIO_NEW_FORMAT": "A stream meets a new format, and `onNewFormat` is `fail`.",

@@ -81,6 +81,8 @@ SIDECAR = StoredFormat("sidecar index", 3, "PBIO_BAD_INDEX")
 files."""
 SUMMARY = StoredFormat("summary of a folder", 1, "PBIO_BAD_INDEX")
 """It is MessagePack. One of a later version is ignored."""
+CHECKSUMS = StoredFormat("checksums of a file", 1, "PBIO_CHECKSUM")
+"""They are a comment at the end of a data file. Those of a later version are not compared."""
 SPACE = StoredFormat("channel space", 2, "PBIO_BAD_LOG")
 """Version 2 has the same content, and is written only when the log has been cut."""
 COMMIT = StoredFormat("commit", 10, "PBIO_BAD_LOG")

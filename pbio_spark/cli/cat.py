@@ -34,6 +34,7 @@ from pbio_spark.cli.query import (
 from pbio_spark.cli.tables import batch_to_lines
 from pbio_spark.tables.base import FIRST_ROWS, IN_THREADS
 from pbio_spark.wire import Item, ItemKind, Scanner, items_to_json, read_block, record_to_json
+from pbio_spark.wire.block_check import check_items
 from pbio_spark.wire.jsonl import to_text
 from pbio_spark.wire.resync import items_resumed
 
@@ -92,6 +93,7 @@ def cat(
             damages += 1
 
         found = items_resumed(scanner, damage) if skip_bad else scanner.items()
+        found = check_items(scanner, found, damage if skip_bad else None)
         for line in islice(lines_of(scanner, found, everything, bad), number):
             print(line)
 

@@ -293,7 +293,7 @@ def _to_records(paths: Sequence[str], target: str, form: Format, null_value: str
         raise typer.BadParameter(f"--null-value is {null_replacement.__doc__}") from None
     rows = 0
     try:
-        with open_items(target, is_hidden=True) as file:
+        with open_items(target, is_hidden=True, checksums=True) as file:
             file.describe(form)
             for batch, items in lines_to_records(lines_of(paths), form, value):
                 file.check_room()

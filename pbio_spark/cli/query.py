@@ -173,6 +173,6 @@ def _lists_every_file(paths: list[str]) -> bool:
 
     below = set(expand(paths))
     try:
-        return len(list_files(paths, Options())) >= len(below)
+        return len(list_files(paths, Options(recursive_file_lookup=False))) >= len(below)
     except PbioError:
         return False

@@ -56,7 +56,7 @@ class Input:
 
 def write_file(path, form, values):
     path.parent.mkdir(exist_ok=True)
-    with pbio.open_writer(path, form) as writer:
+    with pbio.open_writer(path, form, checksums=False) as writer:
         writer.write(values)
 
 

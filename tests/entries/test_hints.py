@@ -83,7 +83,7 @@ def test_the_hints_in_the_sources_name_options_of_their_entries(part):
 
 def write(path, type_, row):
     path.parent.mkdir(exist_ok=True)
-    with pb.open_writer(path, type_, append=True) as writer:
+    with pb.open_writer(path, type_, append=True, checksums=False) as writer:
         writer.write(row)
 
 

@@ -176,7 +176,7 @@ def test_a_job_that_names_its_version_can_move_on_to_the_next(tmp_path):
 def test_an_origin_of_a_later_release_is_refused_by_writers_and_skipped_by_readers(space, tmp_path):
     folder = tmp_path / "out"
     space.create_channel("in", FRACTION).submit({"id": 1, "load": 0.5})
-    export(space, folder, 1, index="none")
+    export(space, folder, 1, index="none", checksums=False)
     (file,) = folder.glob("*.ffs")
     file.write_bytes(file.read_bytes().replace(b'{"version":1,', b'{"version":2,'))
     error = refusal(export, space, folder, 1)
@@ -376,7 +376,7 @@ def test_a_number_without_a_name_is_reported_with_its_field(tmp_path, options):
     old = {"pack": {"state": state, "n": "int32"}}
     new = pbio.evolve(old, {"pack": {"state": state, "root": "int32"}}, changes={"n": "root * root"})
     for name, version, row in (("1.ffs", old, {"n": 1}), ("2.ffs", new, {"root": 2})):
-        with pbio.open_writer(tmp_path / name, version) as writer:
+        with pbio.open_writer(tmp_path / name, version, checksums=False) as writer:
             writer.write(row | {"state": "IDLE" if version is old else "RUN"})
     path = tmp_path / "2.ffs"
     path.write_bytes(path.read_bytes().replace(b"\x78\x56\x34\x12", b"\7\0\0\0"))

@@ -75,7 +75,7 @@ def find_first_remedy(error):
 
 def put(type_, *rows, path="in/1.ffs"):
     Path(path).parent.mkdir(parents=True, exist_ok=True)
-    with pbio.open_writer(path, type_) as writer:
+    with pbio.open_writer(path, type_, checksums=False) as writer:
         writer.write(list(rows))
 
 

@@ -49,7 +49,7 @@ def test_an_overwrite_passes_over_markers_and_downloads_little(s3, marker):
         s3.requests.clear()
         batch = rows(count).append_column("k", pa.array([1] * count))
         save(f"{s3.root}/data", batch, overwrite=True, partitionColumns="k", **s3.options)
-        assert s3.sent < 2500
+        assert s3.sent < 12_000
     assert s3.read("data") == [0, 1]
 
 

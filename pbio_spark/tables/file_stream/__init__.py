@@ -31,7 +31,7 @@ walks           `advance` as work for a thread or an executor, by the file's ind
 backlog         many such walks at once
 folders         the files of a stream's paths at one moment
 meanings        what the columns have meant at an offset
-omissions       the doubts about late files, and about records that a walk does not reach
+omissions       the files that `maxFileAge` leaves out, and the records that a header does not count
 checkpoint      the committed offsets in Spark's checkpoint
 status          how far each existing file has been delivered
 follower        from one offset to the next

@@ -42,11 +42,18 @@ from pbio_spark.tables.file_stream.folders import Folders
 from pbio_spark.tables.file_stream.forgotten import ForgottenFiles, mark_as_gone, mark_as_returned, select_remembered
 from pbio_spark.tables.file_stream.indexed import IndexedFiles
 from pbio_spark.tables.file_stream.matching import Matched, match
-from pbio_spark.tables.file_stream.omissions import DAMAGE_HINT, Omissions, name_some
+from pbio_spark.tables.file_stream.omissions import Omissions, name_some
 from pbio_spark.tables.file_stream.overwrites import OverwriteWatch
 from pbio_spark.tables.file_stream.progress import NOWHERE, SHOWN, FileProgress, Progress, read_to
 from pbio_spark.tables.file_stream.queue import FileQueue
-from pbio_spark.tables.file_stream.stat import FileStat, await_transfer, key_of, open_unchanged, stat_files
+from pbio_spark.tables.file_stream.stat import (
+    FileStat,
+    await_transfer,
+    key_of,
+    may_end_with_sums,
+    open_unchanged,
+    stat_files,
+)
 from pbio_spark.tables.file_stream.struct_doubts import StructDoubts
 from pbio_spark.tables.file_stream.ties import SAME_TIME
 from pbio_spark.tables.file_stream.walks import FileWalk
@@ -64,6 +71,11 @@ IDLE = 20.0
 LONGEST_IDLE = 1.0
 REMEMBERED = 1000
 """The least number of vanished files that are remembered in case they return."""
+_DAMAGE_HINT = Remedies(
+    "have the file sent again to the same path",
+    Remedy("give {ignoreCorruptFiles}=true to go on without the rest of it"),
+    by="; or ",
+)
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -220,7 +232,9 @@ class FileFollower:
             origin = matched.origins.get(stat.path)
             if origin is None and (stat.key in self._omissions.late or stat.key in held):
                 continue
-            if stat.file.size > (0 if origin is None else origin.to.offset):
+            if origin is not None and _is_finished(origin, stat):
+                self._seen.setdefault((stat.stamp, origin.to.offset), False)
+            elif stat.file.size > (0 if origin is None else origin.to.offset):
                 end = stat.file.size if self._fixed is None else self._fixed.get(stat.id or stat.path, 0)
                 waiting.append(self._walk_of(stat, origin, min(end, stat.file.size)))
         backlog = FileBacklog(self._select_unindexed(waiting, max_files, max_bytes))
@@ -464,11 +478,11 @@ class FileFollower:
             survey.arrivals.held.note(stat, step)
         damage = None if step is None else step.damage
         if step is not None and damage is not None:
+            if is_strict:
+                damage.hint = _DAMAGE_HINT if damage.hint == GO_ON else recall_hint(damage)
+                raise damage
             if origin is not None and origin.damaged is not None and step.to.offset == start.offset:
                 step = None  # already reported
-            elif is_strict:
-                damage.hint = DAMAGE_HINT if damage.hint == GO_ON else recall_hint(damage)
-                raise damage
             else:
                 log.warning("%s", damage)
         if (step is None or (step.is_all and not step.is_provisional)) and not stat.is_fresh and end == stat.file.size:
@@ -607,6 +621,12 @@ class FileFollower:
                 size,
                 extra={"code": "PBIO_TRUNCATED"},
             )
+
+
+def _is_finished(origin: FileProgress, stat: FileStat) -> bool:
+    """Whether an earlier batch has found that only checksums follow what was read, so that no restart looks again."""
+    is_settled = origin.stamp == stat.stamp and not (origin.is_fresh or origin.has_more) and origin.damaged is None
+    return is_settled and may_end_with_sums(stat, origin.to.offset)
 
 
 def refuse_loss(file: FileProgress, options: Options) -> None:

@@ -1,7 +1,6 @@
-"""The whole records that a stream leaves out although no option asks for it.
+"""The whole records that a stream leaves out: in files older than `maxFileAge`, or beyond the count in a file's header.
 
-They are in late files, after damage, or beyond the count in a file's header. Each case is a doubt for as long as its
-file stays as it is, so a strict query fails again after a restart.
+The latter is a doubt for as long as its file stays as it is, so a strict query fails again after a restart.
 """
 
 from __future__ import annotations
@@ -11,8 +10,6 @@ import math
 import time
 from collections.abc import Collection, Sequence
 
-from ecode.support.remedies import Remedies, Remedy
-from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.tables.file_stream.advance import ABANDONED, Advance
 from pbio_spark.tables.file_stream.progress import Progress
@@ -21,12 +18,6 @@ from pbio_spark.tables.options.options import Options
 
 NAMED = 20
 """The most files that a warning names."""
-
-DAMAGE_HINT = Remedies(
-    "have the file sent again to the same path",
-    Remedy("give {ignoreCorruptFiles}=true to go on without the rest of it"),
-    by="; or ",
-)
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -63,21 +54,10 @@ class Omissions:
             log.warning(message, name_some(new), extra={"code": "PBIO_LEFT_OUT"})
 
     def note_rest(self, stat: FileStat, step: Advance) -> None:
-        """Note why a walk has ended before the end of its file."""
-        options = self._options
+        """Note the records that a walk has not reached, since the file's header does not count them."""
         self._rests.pop(stat.stamp, None)
         if step.stale_count is not None:  # A running logger updates its count after it has written the records.
             self._rests[stat.stamp] = step.stale_count, stat.file.modified + ABANDONED
-        if options.ignore_corrupt_files or options.mode == "DROPMALFORMED":
-            return
-        if step.hole is not None and options.truncated_tail != "ignore":
-            damage = f"{len(step.hole)} zero bytes at offset {step.hole.start}"
-        elif step.damage is not None and options.mode == "FAILFAST":  # A more lenient run has passed over it.
-            damage = f"corrupt bytes at offset {step.damage.offset}"
-        else:
-            return
-        reason = f"the file has {damage}, and all that follows them is left out"
-        self._rests[stat.stamp] = Doubt(DoubtKind.DAMAGED_REST, reason, DAMAGE_HINT), 0.0
 
     def report_rests(self, stats: Collection[FileStat]) -> None:
         """Report what has been noted of the existing files, and forget the others."""

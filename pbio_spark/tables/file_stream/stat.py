@@ -35,6 +35,7 @@ from pbio_spark.storage.locations import locate
 from pbio_spark.storage.version import SETTLED, FileVersion
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.summaries import summarized_indexes
+from pbio_spark.wire.checksums import may_be_sums
 from pbio_spark.wire.indexes.sidecar import read_sidecar
 
 TRANSFER = 120.0
@@ -107,6 +108,11 @@ def stat_file(file: ListedFile) -> FileStat | None:
     with suppress(FileNotFoundError, StillOpenError):  # the plain size of an open one is unknown until it is closed
         return stat if codec_of_name(file.path) is None else _with_frames(stat)
     return None
+
+
+def may_end_with_sums(stat: FileStat, offset: int) -> bool:
+    """Whether the bytes of a file from an offset on are as many as its checksums would have."""
+    return stat.file.raw is None and stat.file.frames is None and may_be_sums(offset, stat.file.size)
 
 
 def await_transfer(file: ListedFile, size: int) -> bool:

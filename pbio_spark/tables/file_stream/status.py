@@ -164,7 +164,7 @@ def _describe_rest(stat: FileStat, step: Advance) -> str:
     rest = stat.file.size - offset
     if is_unfinished(stat):
         return "it ends inside a compressed frame"
-    if step.damage is not None or step.hole is not None:
+    if step.damage is not None:
         return f"it is damaged after byte {offset}"
     # Only an FFS file says of its last bytes that they are no records. In a C log that would depend on the options.
     has_rest = step.cut is not None or step.junk or (rest and stat.file.raw is not None)

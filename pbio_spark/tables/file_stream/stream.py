@@ -194,6 +194,7 @@ class FileStream(Follower):
         if self._latest is None:
             self._spellings.remember(file.folders for file in before.files)
         self._spellings.check(file.partition for file in self._follower.batch)
+        self._spellings.check_texts(self._follower.batch)
         latest = self._add_what_lasts(before, latest)
         if self._latest is None or latest.units.wanted != before.units.wanted:
             known = self._catalogue.formats
@@ -399,7 +400,8 @@ class FileStream(Follower):
         return catalogue, [form for form in read if is_wanted(form, options)], FileHistories(indexes)
 
     def _list_files(self) -> list[ListedFile]:
-        return list_with_layouts(self._paths, self._options, lambda path: True)
+        options = replace(self._options, recursive_file_lookup=bool(self._options.recursive_file_lookup))
+        return list_with_layouts(self._paths, options, lambda path: True)
 
     def _formats_read(self, progress: Progress) -> list[Format]:
         known = {form.id: form for form in self._catalogue.formats}

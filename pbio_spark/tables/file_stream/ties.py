@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.tables.file_stream.outcomes import Tie
 from pbio_spark.tables.file_stream.progress import FileProgress
-from pbio_spark.tables.file_stream.stat import FileStat, key_of
+from pbio_spark.tables.file_stream.stat import FileStat, key_of, may_end_with_sums
 
 SAME_TIME = 2e-6
 """The tolerance of times in seconds, since packed times are in microseconds."""
@@ -43,7 +43,8 @@ def list_earlier_names(name: str) -> list[str]:
 
 
 def has_same_time(file: FileProgress, stat: FileStat) -> bool:
-    return file.to.offset == stat.file.size and abs(file.modified - stat.file.modified) < SAME_TIME
+    is_whole = file.to.offset == stat.file.size or may_end_with_sums(stat, file.to.offset)
+    return is_whole and abs(file.modified - stat.file.modified) < SAME_TIME
 
 
 class Ties:

@@ -4,7 +4,9 @@ table          `FileTable`
 by_name        a table for each record name
 listing        paths -> files
 unfinished     files that unfinished writes hide
+subfolders     the doubt about folders that a read does not enter
 partitions     `k=v` folders -> columns
+folder_types   their types, in the names of written files
 chunking       a file -> the walk over its records
 indexing       files -> what is known without decoding: formats, places to split
 summaries      the same from the summaries of folders

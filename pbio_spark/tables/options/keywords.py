@@ -139,6 +139,7 @@ class ReadOptions(TypedDict, total=False):
     failOnDataLoss: bool | Literal["true", "false"] | None
     fail_on_data_loss: bool | Literal["true", "false"] | None
     machine: str | None
+    checksums: bool | Literal["true", "false"] | None
 
 
 class WriteOptions(TypedDict, total=False):
@@ -185,6 +186,7 @@ class FileOptions(TypedDict, total=False):
     pointerSize: int | str | None
     pointer_size: int | str | None
     compression: Literal["none", "uncompressed", "zstd", "lz4", "gzip", "bzip2", "xz"] | None
+    checksums: bool | Literal["true", "false"] | None
     writeFormat: RecordType | Path | None
     write_format: RecordType | Path | None
     nulls: Literal["pointer", "mask", "value", "refuse"] | None

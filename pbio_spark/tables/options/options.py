@@ -290,7 +290,7 @@ class Options:
         values.boolean,
         True,
         *READS,
-        doc="Whether the values of `k=v` folders may be numbers and dates, or stay strings.",
+        doc="Whether the values of `k=v` folders have their written or inferred types, or stay strings.",
     )
     modified_before: float | None = option(
         values.instant, None, *READS, doc="Read only files modified before this time."
@@ -336,7 +336,8 @@ class Options:
         256 << 20,
         *READS,
         doc="How many bytes of files without index or sidecar the driver may walk when it plans a query, smallest "
-        "files first. Files beyond this limit are not split. No column is lost by it.",
+        "files first. Files beyond this limit are not split, and a task that finds a further column in one "
+        "fails.",
     )
     skip_blocks: bool = option(
         values.boolean,
@@ -667,8 +668,10 @@ class Options:
     checksums: bool = option(
         values.boolean,
         True,
+        *READS,
         *WRITES,
-        doc="Whether written files get checksums, which batches, streams and `pbio verify` compare.",
+        doc="Whether written files get checksums, and whether a read compares those that files have. With false, a "
+        "damaged file may give wrong values.",
     )
     write_format: str | Record | None = option(
         values.written_format,

@@ -6,7 +6,6 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from datetime import UTC, tzinfo
 from typing import Protocol
-from uuid import uuid4
 
 import pyarrow as pa
 
@@ -51,7 +50,7 @@ def options_to_request(
     is_union = options.merge_schema and not (is_projection or options.reader_format)
     is_tail_error = not tolerates_tail(options)
     return ReadRequest(
-        selection=replace(selection, query=uuid4().hex) if is_union else selection,
+        selection=replace(selection, is_union=is_union),
         is_projection=is_projection,
         reader_types=options.reader_format,
         policy=Policy(options.diff_threshold, options.mismatch_threshold, tuple(options.field_weights.items())),

@@ -12,4 +12,5 @@ file          one file
 encoder       rows -> records, with masks from the first null on
 overwrite     what an overwrite replaces
 own_reads     what it keeps if it reads its own target
+unread        what it must not erase then
 """

@@ -152,9 +152,6 @@ class WriteJob:
             PbioError: PBIO_CHANNEL_SPACE; what `resolve_write`, `place_rows` and both of `refuse_other_types` raise;
                 PBIO_BAD_OPTION and what `format_to_encoder` raises for a schema that cannot be written.
         """
-        if options.checksums and options.index != "sidecar":
-            reason = f"checksums are in the small file beside each file, which index={options.index} does not write"
-            raise PbioError("PBIO_BAD_OPTION", reason, hint="leave out index, or checksums")
         codec = codec_to_write(options.compression, indexed=options.index == "ffs")
         self.path = path
         self.options = options

@@ -34,7 +34,7 @@ class Landing:
         if self.kind == "c":
             return b"".join(struct.pack("<qd", number, number + 0.1) for number in numbers)
         made = self.root / "made"
-        with pbio.open_writer(made, {"tick": {"n": "int64", "half": "float64"}}) as writer:
+        with pbio.open_writer(made, {"tick": {"n": "int64", "half": "float64"}}, checksums=False) as writer:
             writer.write([{"n": number, "half": number + 0.1} for number in numbers])
         return made.read_bytes()
 

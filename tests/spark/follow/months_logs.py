@@ -53,7 +53,7 @@ class Encoding:
 
 def write_ffs(numbers):
     with tempfile.TemporaryDirectory() as folder:
-        with pbio.open_writer(Path(folder, "a.ffs"), TICK) as writer:
+        with pbio.open_writer(Path(folder, "a.ffs"), TICK, checksums=False) as writer:
             writer.write([{"n": number, "proof": proof_of(number)} for number in numbers])
         return Path(folder, "a.ffs").read_bytes()
 

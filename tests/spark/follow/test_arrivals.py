@@ -336,7 +336,7 @@ def test_a_short_log_whose_rotation_is_mirrored_last(site, rotated):
 def preallocate(site, count):
     """An FFS file whose last record may be half written."""
     path = site.folder / "a.log"
-    with pbio.open_writer(path, {"tick": {"n": "int64", "spare": "uint8[600]"}}) as writer:
+    with pbio.open_writer(path, {"tick": {"n": "int64", "spare": "uint8[600]"}}, checksums=False) as writer:
         writer.write([{"n": number, "spare": [0] * 600} for number in ids(count)])
     os.truncate(path, 8192)
     assert site.run() == ids(count - 1)
@@ -396,6 +396,18 @@ def test_a_compressed_upload_that_is_cut_in_its_header_has_no_rows(read):
     for size, numbers in ((2, []), (32, []), (len(data), ids(500, 900))):
         (read.folder / "b.log.gz.filepart").write_bytes(data[:size])
         assert read.run() == numbers
+
+
+def test_a_stream_with_its_own_type_starts_beside_a_cut_compressed_upload_and_a_batch_fails(tmp_path, monkeypatch):
+    site, type_ = Landing(tmp_path, "ffs", monkeypatch), json.dumps({"tick": {"n": "int64"}})
+    site.options = {"readerFormat": type_}
+    data = gzip.compress(site.to_bytes(ids(9)))
+    (site.folder / "a.gz").write_bytes(data[:20])
+    assert site.run() == []
+    with pytest.raises(PbioError, match="PBIO_TRUNCATED"):
+        pbio.read_arrow(site.folder, readerFormat=type_)
+    (site.folder / "a.gz").write_bytes(data)
+    assert site.run() == ids(9)
 
 
 def test_a_restart_after_a_batch_of_only_boot_records(site):

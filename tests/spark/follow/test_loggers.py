@@ -18,7 +18,7 @@ SCHEMA = StructType([StructField("n", LongType())])
 
 
 def append(path, numbers):
-    with pbio.open_writer(path, {"tick": {"n": "int64"}}, append=True) as writer:
+    with pbio.open_writer(path, {"tick": {"n": "int64"}}, append=True, checksums=False) as writer:
         writer.write([{"n": number} for number in numbers])
 
 

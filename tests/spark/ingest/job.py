@@ -29,7 +29,7 @@ class Job:
     def land(self, form, *rows, name=None):
         path = self.folder / (name or f"{next(self._numbers):03}.ffs")
         path.parent.mkdir(exist_ok=True)
-        with pbio.open_writer(path, form) as writer:
+        with pbio.open_writer(path, form, checksums=False) as writer:
             for row in rows:
                 writer.write(row)
         return path

@@ -1,4 +1,4 @@
-"""Under `strict=all`, a stream that succeeds has delivered every whole record that its options do not leave out."""
+"""A stream that succeeds has delivered every whole record that its options do not leave out."""
 
 import gzip
 import json
@@ -20,7 +20,7 @@ FORMAT = pbio.Format.of(pbio.parse_record(TRUCK))
 
 @pytest.fixture
 def job(tmp_path):
-    return Job(tmp_path / "in", readerFormat=json.dumps(TRUCK), strict="all")
+    return Job(tmp_path / "in", readerFormat=json.dumps(TRUCK))
 
 
 def rows(*bounds):
@@ -68,13 +68,14 @@ def test_a_zeroed_upload_stops_a_stream_until_it_is_sent_again(job, indexed, rec
 
 
 @pytest.mark.parametrize("compress", [bytes, gzip.compress])
-def test_a_hole_is_one_warning_of_a_lenient_run_and_still_stops_a_strict_one(job, caplog, compress):
+def test_a_hole_stops_a_stream_unless_an_option_orders_the_loss(job, caplog, compress):
     data = write(path := job.folder / "a.ffs", 100)
     upload(path, compress(zero(data, offsets(data)[30])))
-    assert job.run(strict=False) == rows(30)
-    assert len(caplog.messages) == 1
-    (remedy,) = refuse(job, "PBIO_BAD_ITEM")
-    assert job.run(**remedy) == []
+    schema = columns(("n", pa.int64()))
+    (remedy,) = refuse(job, "PBIO_BAD_ITEM", schema=schema, strict=False, truncatedTail="ignore")
+    assert job.run(schema, **remedy) == rows(30)
+    assert "zero bytes" in caplog.text
+    refuse(job, "PBIO_BAD_ITEM", schema=schema)
     upload(path, compress(data))
     assert job.run() == rows(30, 100)
 
@@ -85,7 +86,7 @@ def test_damage_that_an_earlier_run_has_passed_over_stops_a_strict_one(job):
     schema = columns(("n", pa.int64()))
     (remedy,) = refuse(job, "PBIO_BAD_ITEM", schema=schema)
     assert job.run(schema, **remedy) == rows(30)
-    assert job.run(schema, strict=False) == []
+    refuse(job, "PBIO_BAD_ITEM", schema=schema, strict=False)
     refuse(job, "PBIO_BAD_ITEM", schema=schema)
 
 

@@ -33,7 +33,7 @@ def test_a_late_file_is_named_once(job, caplog):
 @pytest.mark.parametrize("name", ["first.ffs", "new.ffs"])
 def test_rows_that_a_batch_has_missed_are_read_when_their_file_returns(job, tmp_path, name):
     job.run(IDS)
-    with pbio.open_writer(path := job.folder / name, BOTH, append=True) as writer:
+    with pbio.open_writer(path := job.folder / name, BOTH, append=True, checksums=False) as writer:
         writer.write({"id": 2, "volts": 1})
     job.plan(job.load(IDS))
     aside = path.rename(tmp_path / "aside")

@@ -101,7 +101,7 @@ READS = {
     "ignoreCorruptFiles": (True, "damaged", {}, {"n": [1]}),
     "resync": (True, "damaged", {"mode": "DROPMALFORMED"}, {"n": [1, 2, 3, 4]}),
     "truncatedTail": ("ignore", "cut", {}, {"n": [1, 2, 3]}),
-    "scanLimit": (1, "late", {"filter": ABOVE}, {"n": [2]}),
+    "scanLimit": (1, "late", {"filter": ABOVE}, "PBIO_LEFT_OUT"),
     "recursiveFieldMaxDepth": (1, "list", {}, {"n": [1]}),
     "charArraysAs": ("binary", "chars", {}, {"n": [b"a\0"]}),
     "unsignedLongAs": ("binary", "unsigned", {}, {"n": [bytes(7) + b"\1"]}),

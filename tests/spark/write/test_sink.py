@@ -47,7 +47,8 @@ def test_batches_are_partitioned_compressed_and_written_once(store):
 @pytest.mark.more
 def test_a_commit_that_is_killed_at_any_step_is_finished_by_the_next_run(tmp_path, monkeypatch):
     steps = [(sink, "create_file"), (staging, "move_file"), (staging, "write_sidecar"), (sink, "remove_folder")]
-    options = {"partitionColumns": "k", "checksums": True}
+    options = {"partitionColumns": "k"}
+    monkeypatch.setattr(staging, "OUTLINED", 0)
     for step in itertools.count():
         folder, calls = tmp_path / str(step), itertools.count()
         stage(folder, 0, rows(0), **options)()

@@ -87,7 +87,7 @@ def test_no_rows_leave_a_file_with_the_format(spark: SparkSession, tmp_path: Pat
     numbers(spark, 0).write.format("pbio").mode("append").save(str(tmp_path))
     (file,) = files_in(tmp_path)
     scanner = Scanner(file.read_bytes())
-    assert [item.kind for item in scanner.items()] == [ItemKind.FORMAT]
+    assert [item.kind for item in scanner.items()] == [ItemKind.FORMAT, ItemKind.COMMENT]
 
 
 @pytest.mark.more

@@ -68,7 +68,7 @@ def test_arrow_keeps_its_type_and_its_size_of_batches(tmp_path, texts):
 
 
 def test_polars_gets_no_bytes_that_are_not_utf_8(tmp_path, texts):
-    with pbio.open_writer(tmp_path / "a.ffs", {"row": {"s": "string"}}) as writer:
+    with pbio.open_writer(tmp_path / "a.ffs", {"row": {"s": "string"}}, checksums=False) as writer:
         writer.write({"s": "bad" if number == 20_000 else "ok"} for number in range(30_000))
     (tmp_path / "a.ffs").write_bytes((tmp_path / "a.ffs").read_bytes().replace(b"bad\0", b"b\xffd\0"))
     with pytest.raises(Exception, match="record 20000"):

@@ -44,7 +44,6 @@ from ecode.types import (
 from morph.comparison.convertible import INT128
 from morph.errors import CODES as MORPH_CODES
 from pbio_spark.base.errors import CODES as PBIO_CODES
-from pbio_spark.base.quantities import parse_duration
 from pbio_spark.connectors.bp5.table.options import Bp5Options
 from pbio_spark.engine.columns.numbers import field_to_conversion
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl
@@ -54,7 +53,6 @@ from pbio_spark.formats.body.type_string import type_to_type_string
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.spark_names import BINARY, SPARK_NAMES
 from pbio_spark.tables.options.options import OLDER_NAMES, READS, Options, option_name
-from pbio_spark.tables.options.values import age
 
 REFERENCE = Path(__file__).parent
 
@@ -109,7 +107,7 @@ def options() -> str:
             scopes.append("bp5: " + ", ".join(scope for scope in READS if scope in bp5.metadata["scopes"]))
             meaning += "" if bp5.metadata["doc"] == meaning else f" **BP5:** {bp5.metadata['doc']}"
         value = entry.metadata["parse"].__doc__
-        cells = (meaning, _default(entry.default, entry.metadata["parse"]), kinds.get(value, value), "; ".join(scopes))
+        cells = (meaning, _default(entry.default), kinds.get(value, value), "; ".join(scopes))
         lines.append(f"| `{option_name(name)}` | {' | '.join(cells)} |")
         if name in OLDER_NAMES:
             lines.append(
@@ -118,9 +116,7 @@ def options() -> str:
     return "\n".join(lines) + "\n"
 
 
-def _default(value: object, parse: object) -> str:
-    if parse is age:  # which needs its unit
-        return f"`{parse_duration(f'{value}s', 'd'):g}d`"
+def _default(value: object) -> str:
     if value in (None, (), MISSING):
         return ""
     return f"`{str(value).lower() if isinstance(value, bool) else value}`"

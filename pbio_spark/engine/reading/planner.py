@@ -326,6 +326,11 @@ class ReadPlanner:
         return find_references(find_router(plan), summary.formats, were_unbound=were_unbound)
 
 
+def find_planned_route(plan: ReadPlan, form: Format) -> RecordRoute | Rejection:
+    """MaxMatch's answer for one format in a plan that is made."""
+    return find_route(plan, form)
+
+
 def plan_in_task(
     plan: ReadPlan, form: Format, file: str, shared: SharedPlans | None
 ) -> tuple[ReadPlan, AnyConverter | Rejection, SharedPlans]:

@@ -17,7 +17,7 @@ from morph.twins import list_fixed_arrays
 from morph.units import Path, record_to_fields
 from pbio_spark.base.errors import LimitError
 from pbio_spark.engine.reading.plan import ReadPlan
-from pbio_spark.engine.reading.planning.match import find_route
+from pbio_spark.engine.reading.planner import find_planned_route
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.names import record_to_counts
 from pbio_spark.formats.arrow.nesting import nested_fields
@@ -41,7 +41,7 @@ def find_left_fields(plan: ReadPlan, form: Format, *, has_chosen_columns: bool) 
 
 
 def _find_left(plan: ReadPlan, form: Format, types: Mapping[str, Record]) -> list[str]:
-    selection, route = plan.selection, find_route(plan, form)
+    selection, route = plan.selection, find_planned_route(plan, form)
     assert not isinstance(route, Rejection)
     sources = route.plan or FormatPlan(form.record)
     left = find_new_fields(sources)

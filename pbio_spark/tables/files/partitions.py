@@ -99,18 +99,19 @@ class FolderSpellings:
         self._columns = {column.name.lower(): column for column in schema if column.type != pa.string()}
         self._is_inferred = is_inferred
         self._remedy = _IN_STORED_SCHEMA if is_stored else _IN_QUERY if is_inferred else _IN_GIVEN_SCHEMA
-        self._spellings: dict[tuple[str, pa.Scalar], str] = {}
+        self._spellings: dict[tuple[str, str], str] = {}
+        """By a column and the text of a value, which tells -0.0 from 0.0, the name of its first folder."""
         self._changed: set[str] = set()
 
     def remember(self, partitions: Iterable[_Folders]) -> None:
         """Note the folders that earlier runs have read."""
         for name, text, value in self._list_values(partitions):
-            self._spellings.setdefault((name, value), text)
+            self._spellings.setdefault((name, str(value)), text)
 
     def check(self, partitions: Iterable[_Folders]) -> None:
         """Raise PBIO_BAD_PARTITIONS if one of some folders has the value of another name, now or earlier."""
         for name, text, value in self._list_values(partitions):
-            if (other := self._spellings.setdefault((name, value), text)) != text:
+            if (other := self._spellings.setdefault((name, str(value)), text)) != text:
                 type_ = name_column_type(value.type)
                 reason = f"the folders {name}={other} and {name}={text} would be one value of type {type_}"
                 hint = Remedies(self._remedy, "if they are one value, give them one name", by="; or, ")

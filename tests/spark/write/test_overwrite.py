@@ -56,7 +56,8 @@ def test_what_is_not_ours_is_left_and_named(tmp_path: Path, caplog: pytest.LogCa
     with caplog.at_level(logging.WARNING):
         save(tmp_path, rows((3,)), overwrite=True)
     (new,) = list(tmp_path.glob("part-*"))
-    assert found(tmp_path) == sorted([".git/x.ffs", "_SUCCESS", "notes.txt", new.name])
+    note = f"_pbio_replaced/{new.name.split('-')[2]}.json"
+    assert found(tmp_path) == sorted([".git/x.ffs", "_SUCCESS", note, "notes.txt", new.name])
     assert "notes.txt" in caplog.text
     (tmp_path / "notes.txt").unlink()
     assert numbers(tmp_path) == [(3,)]

@@ -35,7 +35,8 @@ def log(path, number, name="record"):
 
 
 @pytest.mark.parametrize(("mode", "left"), [("static", [2, 3, 4, 5]), ("dynamic", [1, 2, 3, 4, 5])])
-def test_files_that_arrive_after_the_read_stay(tmp_path, caplog, mode, left):
+def test_files_that_arrive_after_the_read_stay(tmp_path, caplog, monkeypatch, mode, left):
+    monkeypatch.setattr("pbio_spark.tables.write.staging.OUTLINED", 0)
     add(tmp_path, [1, 2], [1, 2])
     rows = pbio.scan(tmp_path, predicate="day >= 2")
     before = set(tmp_path.rglob("*.outline"))

@@ -120,7 +120,7 @@ def convert(
     JSON lines, whose type comes from --type, from --like, or from the lines.
 
     Records that are read as one version keep its history. A folder keeps the partition columns of its input, with
-    their inferred types. The flags that select rows and columns are only for an input of records.
+    their types. The flags that select rows and columns are only for an input of records.
     CSV gets a column for each member of a structure, and for each element of an array of a fixed size: at.x, gyro[0].
 
     With --type, the type itself says what may be null: pointers, such as "*date", "*double" and "*(string[])", and
@@ -262,8 +262,8 @@ def _find_source(paths: Sequence[str], kind: FileKind, output: str) -> FileKind:
             "PBIO_BAD_OPTION",
             "Parquet and JSON lines convert to records, and records convert to any kind of file",
             file=output,
-            hint="name files of one kind, and for .jsonl or .parquet an output in .ffs; of any other file, pyarrow "
-            "makes a table, which pbio.write takes",
+            hint="name files of one kind, such as the folder `data` of an Iceberg table, and for .jsonl or .parquet an "
+            "output in .ffs; of any other file, pyarrow makes a table, which pbio.write takes",
         )
     return source
 

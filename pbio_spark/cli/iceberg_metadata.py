@@ -2,6 +2,7 @@
 
 The manifests, which name the files, are Avro, and no dependency reads that. But the summary of the current snapshot
 counts its data files, their bytes and its files of deletes. If the folder has just as many, none is outdated.
+Files also keep the names that their columns had, so no column may have been renamed or dropped.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ import json
 import posixpath
 import re
 from collections.abc import Iterable, Iterator
+from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from pbio_spark.base.errors import PbioError
@@ -32,9 +34,19 @@ def has_only_current_rows(fs: AbstractFileSystem, root: str, names: Iterable[str
         (current,) = (one for one in metadata["snapshots"] if one["snapshot-id"] == metadata["current-snapshot-id"])
         totals = [int(current["summary"][f"total-{key}"]) for key in ("data-files", "files-size", "delete-files")]
         sizes = list(_list_sizes(fs, root))
+        names_by_schema = {one["schema-id"]: set(_list_fields(one)) for one in metadata["schemas"]}
+        has_same_names = set().union(*names_by_schema.values()) == names_by_schema[metadata["current-schema-id"]]
     except OSError, PbioError, ValueError, LookupError, TypeError, RecursionError:
         return False
-    return totals == [len(sizes), sum(sizes), 0]
+    return has_same_names and totals == [len(sizes), sum(sizes), 0]
+
+
+def _list_fields(type_: Any) -> Iterator[tuple[int, str]]:
+    """The IDs and names of the fields in a type, at any depth."""
+    if isinstance(type_, dict):
+        yield from ((field["id"], field["name"]) for field in type_.get("fields", ()))
+        parts = (*(field["type"] for field in type_.get("fields", ())), *map(type_.get, ("element", "key", "value")))
+        yield from chain.from_iterable(map(_list_fields, parts))
 
 
 def _read_latest(fs: AbstractFileSystem, root: str, names: Iterable[str]) -> Any:

@@ -43,7 +43,7 @@ def check_table_files(files: Iterable[str]) -> None:
             if paths and log_names:
                 _check_delta(fs, folder, log_names, paths)
             elif paths and not has_only_current_rows(fs, folder, metadata_names):
-                reason = "the Parquet files of this Iceberg table may hold deleted or replaced rows"
+                reason = "the Parquet files of this Iceberg table may hold deleted or replaced rows, or former columns"
                 hint = (
                     "for the table's rows, load it with pyiceberg and use pbio.write(table.scan().to_arrow(), OUTPUT); "
                     "or read it with Spark, and write it with format('pbio')"

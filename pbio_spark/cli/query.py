@@ -143,7 +143,7 @@ def open_input(
     """The paths and the options of a read; with `reads_all`, of every file below a folder to its end."""
     if query and "-" in files:
         raise typer.BadParameter(f"with {flags_of(query)}, name files, not standard input")
-    options = options | flags_to_options(query) | ({"mode": "DROPMALFORMED"} if skip_bad else {})
+    options = options | flags_to_options(query) | ({"mode": "DROPMALFORMED", "resync": True} if skip_bad else {})
     with TemporaryDirectory() if "-" in files else nullcontext("") as folder:
         paths = [_save_input(folder) if path == "-" else path for path in files]
         if reads_all:

@@ -158,7 +158,7 @@ class ChecksumReport:
         """The blocks that do not match."""
         path, source = self._path, self._source
         try:
-            if sums := read_sums(source, path):
+            if sums := read_sums(source, path, unpacks=True):
                 self._count = len(sums)
                 yield from find_mismatches(source, path, sums)
                 return

@@ -19,6 +19,16 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.errors import translated
 
 
+def has_writer(path: str) -> bool:
+    """Whether a `GrowingFile` has a file of this machine open."""
+    try:
+        with open(path, "rb", buffering=0) as file:
+            fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+    except OSError as error:
+        return error.errno == errno.EWOULDBLOCK
+    return False
+
+
 class GrowingFile:
     """What the disk does not take is cut off and waits in memory, so `write` never fails; `check` and `flush` do.
 

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import ctypes
+import os
 from bisect import bisect_right
 from collections.abc import Buffer, Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from functools import cache
 from itertools import chain
 from typing import BinaryIO, NamedTuple, cast
@@ -13,8 +15,9 @@ import numpy as np
 import xxhash
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.wire.checksums import BlockSum, mismatch_to_error, read_sums
+from pbio_spark.wire.checksums import BlockSum, mismatch_to_error, read_sums, sums_to_item
 from pbio_spark.wire.container import Item, Scanner
+from pbio_spark.wire.indexes.index import last_block
 
 OF_CHECK = ("position", "block", "blocks", "sums", "state", "update", "digest", "reset")
 """The table by which compiled code goes on with a check. It updates the first two.
@@ -135,6 +138,15 @@ class BlockCheck:
         while (end := self._find_open_end()) is not None and self.compared < offset:
             self.catch_up(end)
 
+    def _was_appended_to(self, end: int) -> bool:
+        """Whether a writer has gone on in the last index block of the open block, after comparing that itself."""
+        summed = self._sums[-1].end
+        with suppress(PbioError):
+            if self._source.seek(0, os.SEEK_END) > summed + len(sums_to_item(list(self._sums))):
+                patched = last_block(Scanner(self._source, self._name), summed)
+                return max(self.compared, patched.start) < min(end, patched.stop)
+        return False
+
     def _hash_next(self, data: bytes | memoryview) -> None:
         self._hash.update(data)
         self._numbers[0] += len(data)
@@ -145,7 +157,7 @@ class BlockCheck:
             end, expected = self._sums[number]
             if self.position < end:
                 return end
-            if self._hash.intdigest() != expected:
+            if self._hash.intdigest() != expected and not self._was_appended_to(end):
                 raise mismatch_to_error(self.compared, end, self._name)
             self._hash.reset()
             self._numbers[1] += 1

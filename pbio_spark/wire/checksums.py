@@ -66,12 +66,15 @@ def _make_head(length: int) -> bytes:
     return (ItemKind.COMMENT << 24 | length - _WORD).to_bytes(_WORD) + START
 
 
-def read_sums(source: BinaryIO, name: str) -> tuple[BlockSum, ...]:
-    """The checksums with which a file ends; none of a compressed one, whose frames have their own.
+def read_sums(source: BinaryIO, name: str, *, unpacks: bool = False) -> tuple[BlockSum, ...]:
+    """The checksums with which a file ends.
+
+    Args:
+        unpacks: whether a compressed file is read to its end for them. Its frames have their own.
 
     Raises PBIO_CHECKSUM if they are damaged themselves, as the records before them then may be.
     """
-    if isinstance(source, Decompressed):
+    if isinstance(source, Decompressed) and not unpacks:
         return ()
     size = source.seek(0, os.SEEK_END)
     span = find_sums_span(size)

@@ -14,8 +14,9 @@ import io
 import os
 from contextlib import suppress
 
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
-from pbio_spark.wire.container import INDEX_BLOCK, MOST_SEARCHED, ItemKind, Scanner
+from pbio_spark.wire.container import GO_ON, INDEX_BLOCK, MOST_SEARCHED, ItemKind, Scanner, TruncatedError
 from pbio_spark.wire.indexes.index import BLOCK_WORD, ENTRY_LIMIT, HEAD, MAX_FILE
 from pbio_spark.wire.window import CHUNK, Source, Window
 
@@ -73,10 +74,26 @@ def _skip_unallocated(source: Source, offset: int, size: int) -> int:
     return offset
 
 
-def is_zeroed_with(source: Source, start: int, end: int) -> bool:
+def find_zeroed(source: Source, name: str, start: int, end: int, *, is_thorough: bool) -> PbioError | None:
+    """The error of a record whose last values may be lost, since a hole or the zeros at the file's end begin in it."""
+    if not _is_zeroed_with(source, start, end):
+        return None
+    after = skip_padding(source, end, is_thorough=is_thorough)
+    is_like_block = (Window(source).size() if after is None else after) == end + INDEX_BLOCK
+    if is_like_block and find_hole(source, end, is_thorough=is_thorough) is None:
+        return None
+    if after is None:
+        reason = "the file ends in zeros that begin inside this record, so it may be half written"
+        hint = Remedies("have the file sent again", Remedy("{truncatedTail}=ignore reads up to here"), by="; or ")
+        return TruncatedError("PBIO_TRUNCATED", reason, file=name, offset=start, hint=hint)
+    reason = f"zero bytes begin inside the record, and go on to offset {after}, before further data"
+    return PbioError("PBIO_BAD_ITEM", reason, file=name, offset=start, hint=GO_ON)
+
+
+def _is_zeroed_with(source: Source, start: int, end: int) -> bool:
     """Whether the end of an item lies in a sector of only zeros, which has then replaced its last bytes.
 
-    >>> is_zeroed_with(b"a" * 512 + bytes(512), 500, 520), is_zeroed_with(b"a" * 513 + bytes(512), 500, 520)
+    >>> _is_zeroed_with(b"a" * 512 + bytes(512), 500, 520), _is_zeroed_with(b"a" * 513 + bytes(512), 500, 520)
     (True, False)
     """
     sector = end - end % SECTOR

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.wire.container import GO_ON, MAGIC, Item, ItemKind, Scanner
+from pbio_spark.wire.holes import find_zeroed
 from pbio_spark.wire.window import Source, Window
 
 if TYPE_CHECKING:
@@ -83,7 +84,7 @@ def items_resumed(scanner: Scanner, on_damage: Callable[[PbioError], None]) -> I
                 held = item
             break
         except PbioError as caught:
-            error = None if held is None else find_tear(scanner, held.offset, held.end)
+            error = None if held is None else _find_fault(scanner, held)
             if held is not None and error is None:
                 yield held
             error = error or caught
@@ -98,6 +99,12 @@ def items_resumed(scanner: Scanner, on_damage: Callable[[PbioError], None]) -> I
         scanner.offset = place
     if held is not None:
         yield held
+
+
+def _find_fault(scanner: Scanner, item: Item) -> PbioError | None:
+    """The error of an item that no other follows."""
+    zeroed = find_zeroed(scanner.window.source, scanner.window.name, item.offset, item.end, is_thorough=True)
+    return zeroed or find_tear(scanner, item.offset, item.end)
 
 
 def find_tear(scanner: Scanner, start: int, end: int) -> PbioError | None:

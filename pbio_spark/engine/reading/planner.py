@@ -339,7 +339,7 @@ def plan_in_task(
     Returns the plan with the units that the format adds, its converter, and what the next call can share with it.
     """
     selection = plan.selection
-    if selection.is_union:
+    if selection.is_inferred and (plan.pushdown is None or len(plan.pushdown.schema)):
         refuse_unplanned_columns(file, form, selection.reader_schema, selection.presentation, selection.aliases)
     with _in_task:
         shared = shared or share_plans(plan)

@@ -51,7 +51,7 @@ class Selection:
         metadata_column: of METADATA_TYPE or parts of it.
         partition_columns: whose values the `FilePart` gives.
         request: what the reader wants beyond the fields of records; the planner sets it.
-        is_union: whether the columns are all those of the formats seen in planning. Other fields are then an error.
+        is_inferred: whether the formats seen in planning have given the columns. A further field is then an error.
         units: of the columns, as far as they are settled; see `planning.match`.
         unpruned: the reader's columns from fields of records, if `schema` has only those that a query needs.
     """
@@ -68,7 +68,7 @@ class Selection:
     metadata_column: str | None = None
     partition_columns: tuple[str, ...] = ()
     request: BoundRequest | None = None
-    is_union: bool = False
+    is_inferred: bool = False
     units: Units = NO_UNITS
     unpruned: pa.Schema | None = None
 

@@ -15,7 +15,7 @@ from pbio_spark.tables.file_stream.likeness import ReadFile, find_overlap
 from pbio_spark.tables.file_stream.omissions import name_some
 from pbio_spark.tables.file_stream.outcomes import Original, Overlap, Tie
 from pbio_spark.tables.file_stream.progress import FileProgress, Progress
-from pbio_spark.tables.file_stream.stat import FileStat
+from pbio_spark.tables.file_stream.stat import FileStat, may_end_with_sums
 from pbio_spark.tables.files.accepted import report_unless_accepted
 from pbio_spark.tables.options.options import Options
 
@@ -123,7 +123,8 @@ def report_overwritten(stat: FileStat, file: FileProgress, comparer: Comparer, o
         overlap, has_same_ends = Overlap.NONE, False
     else:
         overlap = find_overlap(stat, whole, ReadFile(file, Original.VANISHED), comparer)
-        has_same_ends = (whole.head, whole.to.offset) == (file.head, file.to.offset)
+        has_same_start = whole.head == file.head or may_end_with_sums(stat, whole.to.offset)
+        has_same_ends = has_same_start and whole.to.offset == file.to.offset
     if whole is not None and overlap is Overlap.BEGINNING:
         reason = f"the file has only {whole.to.ordinal} of the {file.to.ordinal} records that a planned batch ends with"
         _report_lost(Doubt(DoubtKind.ROWS_GONE, reason, _SEND_WHOLE), stat.path, options)

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Sequence
+import math
+import time
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import cached_property
 
@@ -15,11 +17,13 @@ from pbio_spark.storage.locations import for_reading, full_path, locate, real_pa
 from pbio_spark.tables.file_stream.kept_headers import KeptHeaders
 from pbio_spark.tables.file_stream.progress import Progress
 from pbio_spark.tables.file_stream.stat import FileStat, key_of, stat_files
+from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.raw import list_by_paths
 from pbio_spark.tables.files.subfolders import warning_once
 from pbio_spark.tables.options.options import Options
 
 EARLIER_ROOTS = 4
+SLOW_LISTING = 0.2
 RETURNS = Remedies(
     "put it back, and the query, started again, resumes where it left off",
     Remedy("with {ignoreMissingFiles}=true a stream waits for folders to return"),
@@ -41,6 +45,7 @@ class Folders:
         self._options = options
         self.absent: frozenset[str] = frozenset()
         self._warned: set[HeldDoubt] = set()
+        self._next_search = -math.inf
         raw = options.c_header
         self.headers = KeptHeaders(raw) if raw is not None and raw.has_list else None
 
@@ -65,6 +70,17 @@ class Folders:
         options = replace(self._options, recursive_file_lookup=bool(self._options.recursive_file_lookup))
         return stat_files(list_by_paths(self._paths, options, lambda path: True))
 
+    def _list(self, may_be_gone: Callable[[str], bool]) -> list[ListedFile]:
+        """The existing files. If that takes long, the next listings do not search the subfolders."""
+        began, options = time.monotonic(), self._options
+        if options.recursive_file_lookup is None and began < self._next_search:
+            return list_by_paths(self._paths, replace(options, recursive_file_lookup=False), may_be_gone)
+        with warning_once(self._warned):
+            files = list_by_paths(self._paths, options, may_be_gone)
+        if (took := time.monotonic() - began) > SLOW_LISTING:
+            self._next_search = began + min(100 * took, 600)
+        return files
+
     def look(self, start: Progress) -> list[FileStat]:
         """The existing files, the oldest first.
 
@@ -84,8 +100,7 @@ class Folders:
             return path in absent
 
         try:
-            with warning_once(self._warned):
-                stats = stat_files(list_by_paths(self._paths, self._options, may_be_gone))
+            stats = stat_files(self._list(may_be_gone))
         except PbioError as error:
             if error.code == "PBIO_PATH_NOT_FOUND" and keys:
                 error.hint = RETURNS

@@ -43,7 +43,7 @@ from pbio_spark.tables.file_stream.forgotten import ForgottenFiles, mark_as_gone
 from pbio_spark.tables.file_stream.indexed import IndexedFiles
 from pbio_spark.tables.file_stream.matching import Matched, match
 from pbio_spark.tables.file_stream.omissions import Omissions, name_some
-from pbio_spark.tables.file_stream.overwrites import OverwriteWatch
+from pbio_spark.tables.file_stream.overwrites import OverwriteWatch, list_writes
 from pbio_spark.tables.file_stream.progress import NOWHERE, SHOWN, FileProgress, Progress, read_to
 from pbio_spark.tables.file_stream.queue import FileQueue
 from pbio_spark.tables.file_stream.stat import (
@@ -195,7 +195,7 @@ class FileFollower:
         left = any(file.id in objects and file.to.digest for file in matched.gone)
         is_changed = survey.is_taken_back or survey.arrivals.is_news or not self._omissions.keys.issubset(start.late)
         lost = any(file.has_more for file in matched.gone)
-        if not (taken or lost or left or is_changed or any(self._is_news(*pair) for pair in pairs)):
+        if not (taken or lost or left or survey.replacing or is_changed or any(self._is_news(*pair) for pair in pairs)):
             return start
         doubted = taken.keys() & {*unknown, *survey.replacing}
         after = survey.arrivals.add_to(self._next(survey, taken), doubted)
@@ -211,7 +211,7 @@ class FileFollower:
         headless, refusals = (set(), {}) if headers is None else (headers.waiting, headers.refusals)
         arrivals = self._open_arrivals(start, stats, matched)
         self._structs.check_files(start, stats, matched.origins)
-        replacing = self._overwrites.select_replacing(stats, matched, partial(self._forgotten.list_files, start))
+        replacing = self._overwrites.select_replacing(start, stats, matched, partial(self._forgotten.list_files, start))
         report_replacing(replacing, self._options, self._reported)
         for file in (file for file in matched.gone if file.has_more):
             refuse_loss(replace(file, start=None), options=self._options)
@@ -507,7 +507,7 @@ class FileFollower:
                 files.append(self._unread(stat, origin))
         watermark = max([start.watermark, *(stat.file.modified for stat in stats if stat.path in taken)])
         watermark = min(watermark, time.time())  # a logger's wrong clock must not make today's files too old
-        unread = {stat.key for stat in stats if stat.path not in taken and stat.path not in matched.origins}
+        unread = {stat.key: stat for stat in stats if stat.path not in taken and stat.path not in matched.origins}
         expected = survey.arrivals.expected
         gone, forgotten = select_remembered(
             mark_as_gone(matched.gone, stats),
@@ -525,7 +525,7 @@ class FileFollower:
         self._were_found = {}
         after = Progress(names, formats, watermark, (*files, *gone), late=tuple(sorted(self._omissions.keys)))
         after = self._forgotten.add(start, after, [*forgotten, *map(mark_as_returned, survey.arrivals.resumed)])
-        return replace(after, roots=self.folders.keep_roots(start.roots))
+        return replace(after, roots=self.folders.keep_roots(start.roots), writes=list_writes(unread.values()))
 
     def _is_news(self, origin: FileProgress, stat: FileStat) -> bool:
         """Whether the next offset must record the identity of a file of which nothing is read, in case it returns.

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import json
 import re
+import shutil
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cache, partial
@@ -24,7 +25,7 @@ from pbio_spark.storage.atomic import replace_file
 from pbio_spark.storage.compressed import decompressed
 from pbio_spark.storage.files import list_names, make_folder, opened_in
 from pbio_spark.storage.listing import find_file, map_requests
-from pbio_spark.storage.locations import full_path
+from pbio_spark.storage.locations import full_path, is_local
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.file_stream.digest import HEAD_DIGITS, read_samples
 from pbio_spark.tables.file_stream.samples import EARLY, Samples, samples_to_text, text_to_samples
@@ -70,6 +71,7 @@ def note_overwrite(fs: AbstractFileSystem, staging: str, come: Sequence[str], di
     root = staging.rpartition("/")[0]
     sizes = {f"{root}/{path}": int(digest.split()[0]) for path, digest in digests.items()}
     list_notes = cache(partial(list_names, fs))
+    map_requests(fs, list_notes, {f"{path.rpartition('/')[0]}/{FOLDER}" for path in sizes if written_by(path)})
     paths = sorted({note for path in sizes if (note := find_note(path, list_notes))})
     earlier = dict(zip(paths, map_requests(fs, partial(read_note, fs), paths), strict=True))
     own = map_requests(fs, lambda path: _identify(fs, path, sizes[path]), sizes)
@@ -79,7 +81,7 @@ def note_overwrite(fs: AbstractFileSystem, staging: str, come: Sequence[str], di
     if replaced or is_cut:
         files = tuple(path for path in come if written_by(path))
         stored = REPLACED.marked(msgspec.to_builtins(OverwriteNote(files, replaced[:NAMED], is_cut)))
-        make_folder(fs, f"{root}/{FOLDER}")
+        _make_shared_folder(fs, root)
         replace_file(fs, note_path(staging), json.dumps(stored).encode(), is_shared=True)
 
     def has_files(path: str) -> bool:
@@ -87,6 +89,14 @@ def note_overwrite(fs: AbstractFileSystem, staging: str, come: Sequence[str], di
         return not earlier[path].come or any(file not in sizes and find_file(fs, file) for file in files)
 
     return [path for path in paths if not has_files(path)]
+
+
+def _make_shared_folder(fs: AbstractFileSystem, root: str) -> None:
+    """Whoever may overwrite a table may write its notes, whatever the umask of the first writer."""
+    make_folder(fs, f"{root}/{FOLDER}")
+    if is_local(fs):
+        with suppress(OSError):  # It belongs to another user, or the file system has no modes.
+            shutil.copymode(root, f"{root}/{FOLDER}")
 
 
 def note_path(staging: str) -> str:

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache, partial
 from typing import TYPE_CHECKING
-
-from cachetools import LRUCache
 
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import list_names
@@ -14,15 +12,12 @@ from pbio_spark.storage.locations import locate
 from pbio_spark.tables.file_stream.comparer import Comparer
 from pbio_spark.tables.file_stream.matching import Matched
 from pbio_spark.tables.file_stream.overwrite_notes import OverwriteNote, find_note, read_note, written_by
-from pbio_spark.tables.file_stream.progress import FileProgress
+from pbio_spark.tables.file_stream.progress import FileProgress, Progress
 from pbio_spark.tables.file_stream.samples import samples_agree
 from pbio_spark.tables.file_stream.stat import FileStat
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
-
-LOOKED_UP = 1 << 14
-"""For how many files a run remembers that they have no note."""
 
 
 class OverwriteWatch:
@@ -30,18 +25,21 @@ class OverwriteWatch:
 
     def __init__(self, comparer: Comparer) -> None:
         self._comparer = comparer
-        self._without_note: LRUCache[str, bool] = LRUCache(LOOKED_UP)
 
     def select_replacing(
-        self, stats: Sequence[FileStat], matched: Matched, list_forgotten: Callable[[], Sequence[FileProgress]]
+        self,
+        start: Progress,
+        stats: Sequence[FileStat],
+        matched: Matched,
+        list_forgotten: Callable[[], Sequence[FileProgress]],
     ) -> list[str]:
-        """The paths of such files, as far as they have records that the stream would deliver.
+        """The paths of such files, of the writes that no earlier offset has seen.
 
         A new file with all records of a replaced one continues that. So it repeats nothing, unless another one is gone.
         """
-        origins = matched.origins
-        new = [stat for stat in stats if stat.path not in origins or origins[stat.path].key != stat.key]
-        written = [stat for stat in new if written_by(stat.path) and stat.path not in self._without_note]
+        origins, seen = matched.origins, {None, *start.writes}
+        new = (stat for stat in stats if stat.path not in origins or origins[stat.path].key != stat.key)
+        written = [stat for stat in new if written_by(stat.path) not in seen]
         gone: dict[str, list[FileProgress]] = {}
         for file in (*matched.gone, *list_forgotten()) if written else ():
             if file.to.digest:
@@ -54,20 +52,26 @@ class OverwriteWatch:
             return _names_any(read_note(fs, path), gone)
 
         paths, list_notes = [], cache(list_names)
+        has_vanished = any(not file.is_gone for file in matched.gone)
         for stat in written:
             fs, path = locate(stat.path)
             with translated(path, fs):
                 if (note := find_note(path, partial(list_notes, fs))) is None:
-                    self._without_note[stat.path] = True
-                elif names_read_file(fs, note) and self._has_more(stat, origins.get(stat.path)):
-                    paths.append(stat.path)
+                    is_replacing = has_vanished and self._has_joined(stat, origins.get(stat.path))
+                else:
+                    is_replacing = names_read_file(fs, note)
+            paths += [stat.path] * is_replacing
         return paths
 
-    def _has_more(self, stat: FileStat, origin: FileProgress | None) -> bool:
-        if origin is None:
-            return bool(self._comparer.read_head(stat))
-        whole = self._comparer.walk_whole(stat)
-        return whole is not None and whole.to.ordinal > origin.to.ordinal
+    def _has_joined(self, stat: FileStat, origin: FileProgress | None) -> bool:
+        """Whether a written file has further records after those of a read one, as in a copy of several."""
+        whole = None if origin is None else self._comparer.walk_whole(stat)
+        return origin is not None and whole is not None and whole.to.ordinal > origin.to.ordinal
+
+
+def list_writes(unread: Iterable[FileStat]) -> tuple[str, ...]:
+    """For an offset, the writes of the files that it does not name."""
+    return tuple(sorted(set(filter(None, (written_by(stat.path) for stat in unread)))))
 
 
 def _names_any(note: OverwriteNote, by_head: Mapping[str, Sequence[FileProgress]]) -> bool:

@@ -142,6 +142,7 @@ class Progress:
         forgotten: the name and the length of the list of forgotten files beside the stored schema.
         recalled: the latest forgotten files that are in no such list, as `pack_files` gives them.
         horizon: no file of which the stream has no trace was modified after this time.
+        writes: the digits of the batch writes whose unread files have been seen, so that none is a doubt twice.
         repeating, lost: the keys of the files of which the batch repeats records, and the paths of the waiting files
             that have gone before it. A run that repeats the batch reports them again.
     """
@@ -166,6 +167,7 @@ class Progress:
     held: tuple[HeldRecord, ...] = ()
     recalled: tuple[str, str] = ("", "")
     horizon: float = NEVER
+    writes: tuple[str, ...] = ()
 
 
 class _File(msgspec.Struct, rename={"start": "from"}):
@@ -206,6 +208,7 @@ class _Stored(msgspec.Struct):
     held: tuple[HeldRecord, ...] = ()
     recalled: tuple[str, str] = ("", "")
     horizon: float | None = None
+    writes: tuple[str, ...] = ()
 
 
 def progress_to_json(progress: Progress) -> dict[str, Any]:
@@ -250,7 +253,7 @@ def progress_to_json(progress: Progress) -> dict[str, Any]:
         offset["recalled"] = list(progress.recalled)
     lists = {"columns": list(map(list, progress.columns)), "late": [*progress.late], "renamed": [*progress.renamed]}
     lists |= {"waiting": list(map(_waiter_to_json, progress.waiting)), "roots": [*progress.roots]}
-    lists |= {"repeating": [*progress.repeating], "lost": list(map(str, progress.lost))}
+    lists |= {"repeating": [*progress.repeating], "lost": list(map(str, progress.lost)), "writes": [*progress.writes]}
     lists["held"] = [list(map(str, held)) for held in progress.held]
     return FILE_OFFSET.marked(offset | {key: values for key, values in lists.items() if values})
 
@@ -342,6 +345,7 @@ def progress_from_json(stored_json: Mapping[str, Any]) -> Progress:
             stored.held,
             stored.recalled,
             stored.watermark - WEEK if stored.horizon is None else stored.horizon,
+            stored.writes,
         )
 
 

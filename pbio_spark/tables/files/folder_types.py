@@ -1,7 +1,8 @@
 """The types of partition columns, which a written file notes in its name: `part-00000-….k1-s-i64.ffs`.
 
-`k1` is the version of the note. A code for each `k=v` folder above the file follows, the outermost first. So the types
-appear together with the file, stay with it in a copy, and cost a listing nothing.
+`k1` is the version of the note. A code for each `k=v` folder above the file follows, the outermost first; it is `x`
+where the writer knows no type. So the types appear together with the file, stay with it in a copy, and cost a listing
+nothing.
 
 >>> note = types_to_note([pa.string(), pa.int64()])
 >>> note, name_to_types(f"fw=1.10/day=3/part-0{note}.ffs.zst")
@@ -29,20 +30,22 @@ def is_of_earlier_release(path: str) -> bool:
     return _UNNOTED.search(path, max(path.rfind("/"), 0)) is not None
 
 
-def types_to_note(types: Iterable[pa.DataType]) -> str:
+def types_to_note(types: Iterable[pa.DataType | None]) -> str:
     """The part of a name before `.ffs`; empty without partition columns."""
     codes = list(map(_to_code, types))
     return "-".join((f".k{FOLDER_TYPES.version}", *codes)) if codes else ""
 
 
-def _to_code(type_: pa.DataType) -> str:
+def _to_code(type_: pa.DataType | None) -> str:
     """An unsigned column gets the next signed type, as a field does, but for `uint64`: a decimal cannot be a folder."""
+    if type_ is None:
+        return "x"
     if pa.types.is_integer(type_):
         return f"i{min(64, type_.bit_width * (2 if pa.types.is_unsigned_integer(type_) else 1))}"
     return "d" if pa.types.is_date(type_) else "s"
 
 
-def name_to_types(path: str) -> tuple[pa.DataType, ...]:
+def name_to_types(path: str) -> tuple[pa.DataType | None, ...]:
     """The types of the innermost folders above a file; none if another program has named it.
 
     Raises LaterVersionError for the note of a later release.
@@ -55,7 +58,6 @@ def name_to_types(path: str) -> tuple[pa.DataType, ...]:
 
 
 @lru_cache(maxsize=256)
-def _parse(version: str, codes: str) -> tuple[pa.DataType, ...]:
+def _parse(version: str, codes: str) -> tuple[pa.DataType | None, ...]:
     FOLDER_TYPES.version_of({FOLDER_TYPES.key: int(version)})
-    types = [_TYPES.get(code) for code in codes.split("-")]
-    return () if None in types else tuple(types)
+    return tuple(map(_TYPES.get, codes.split("-")))

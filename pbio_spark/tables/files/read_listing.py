@@ -46,6 +46,7 @@ class ReadListing(msgspec.Struct, frozen=True):
     folders: tuple[str, ...]
     tolerances: tuple[str, ...]
     may_drop_sound: bool
+    encoding: str
     is_of_table: bool
     ignore_missing_files: bool
     path_glob_filter: str | None
@@ -92,6 +93,7 @@ def scan_to_listing(
         folders=tuple(folder_names(scan.files)),
         tolerances=_list_tolerances(options),
         may_drop_sound=options.mode != "FAILFAST" and _converts(scan, plan),
+        encoding=options.encoding,
         is_of_table=is_of_table,
         ignore_missing_files=bool(options.ignore_missing_files),
         path_glob_filter=options.path_glob_filter,

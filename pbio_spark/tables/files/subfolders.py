@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from posixpath import splitext
+from string import digits
 from typing import TYPE_CHECKING
 
 from ecode.support.remedies import Remedies, Remedy
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
 
 _OF_RECORDS = (".ffs", ".pbio", ".ulg")
 _SAMPLED = 16
-"""The most files of other suffixes that one listing opens, to see whether they have records."""
+"""The most files of one other suffix that a listing opens, to see whether they have records; and the most suffixes."""
 
 
 def walk_subfolder(
@@ -53,16 +54,19 @@ def walk_subfolder(
 
 def make_record_test(fs: AbstractFileSystem) -> Callable[[PathEntry], bool]:
     """Tells whether a file has records, by its suffix. The first file of an unknown suffix in a folder is opened."""
-    known: dict[tuple[str, str], bool] = {}
+    known: dict[str, dict[str, bool]] = {}
 
     def has_records(file: PathEntry) -> bool:
         suffix = splitext(without_codec_suffix(file.name))[1].lower()
         if suffix in _OF_RECORDS:
             return True
-        kind = file.path.rpartition("/")[0], suffix
-        if kind not in known and len(known) < _SAMPLED:
-            known[kind] = _has_magic(fs, file.path)
-        return known.get(kind, False)
+        suffix, folder = suffix.rstrip(digits), file.path.rpartition("/")[0]
+        if suffix not in known and len(known) == _SAMPLED:
+            return False
+        by_folder = known.setdefault(suffix, {})
+        if folder not in by_folder and len(by_folder) < _SAMPLED:
+            by_folder[folder] = _has_magic(fs, file.path)
+        return by_folder.get(folder, False)
 
     return has_records
 

@@ -18,6 +18,7 @@ from pbio_spark.engine.reading.plan import CORRUPT_TYPE, METADATA_TYPE
 from pbio_spark.engine.reading.request import BatchLimits, ErrorPolicy, ReadRequest, Selection, resolve_strictness
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl
+from pbio_spark.formats.arrow.nesting import list_parts
 from pbio_spark.formats.arrow.schema import Presentation
 from pbio_spark.formats.open_store import open_store
 from pbio_spark.formats.store import FormatStore
@@ -47,10 +48,11 @@ def options_to_request(
     """
     pushdown = options_to_pushdown(options, schema, pushdown)
     selection = _options_to_selection(options, schema, folders, metadata_type, is_projection)
-    is_union = options.merge_schema and not (is_projection or options.reader_format)
+    names_leaves = options.columns and pushdown and not any(list_parts(field.type) for field in pushdown.schema)
+    is_inferred = not (is_projection or names_leaves) and "latest" in (options.reader_format or ["latest"])
     is_tail_error = not tolerates_tail(options)
     return ReadRequest(
-        selection=replace(selection, is_union=is_union),
+        selection=replace(selection, is_inferred=is_inferred),
         is_projection=is_projection,
         reader_types=options.reader_format,
         policy=Policy(options.diff_threshold, options.mismatch_threshold, tuple(options.field_weights.items())),

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from itertools import takewhile
 from typing import Self
 
 import numpy as np
@@ -14,7 +15,7 @@ import pyarrow.compute as pc
 from ecode.support.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.values.python_rows import check_years
-from pbio_spark.tables.files.folder_types import types_to_note
+from pbio_spark.tables.files.folder_types import name_to_types, types_to_note
 from pbio_spark.tables.files.listing import NULL_PARTITION, ListedFile, unescape_name
 from pbio_spark.tables.files.partitions import partition_schema, partition_value
 
@@ -50,10 +51,20 @@ class FolderColumns:
             raise _refusal(",".join(wanted), "the records would have no column left", "leave one out")
         return cls(tuple(wanted), columns, rest, {})
 
-    @property
-    def note(self) -> str:
-        """For the names of files, so that readers know the types of the columns."""
-        return types_to_note(column.type for column in self.columns)
+    def make_note(self, path: str, files: Sequence[ListedFile]) -> str:
+        """For the names of files, so that readers know the types of the columns.
+
+        A path that is a partition itself keeps the types that its files note for the folders above them.
+        """
+        above = takewhile(lambda name: "=" in name, reversed(path.rstrip("/").split("/")))
+        depth = sum(1 for _ in above)
+        outer: tuple[pa.DataType | None, ...] = ()
+        for file in files if depth else ():
+            types = name_to_types(file.path)
+            if outer := types[: max(len(types) - len(file.partition or self.columns), 0)]:
+                break
+        kept = (*(None,) * depth, *outer)[-depth:] if depth else ()
+        return types_to_note((*kept, *(column.type for column in self.columns)))
 
     def with_spellings(self, files: Iterable[str]) -> Self:
         """The same columns, whose rows go to the folders of some files if these have their values."""

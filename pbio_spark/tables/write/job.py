@@ -163,7 +163,8 @@ class WriteJob:
         earlier, reads, gaps, is_from_spark = origin
         files, present = (earlier, ()) if earlier else self._check_folder()
         self._own_reads = OwnReads(path, options, reads if overwrite else (), present)
-        self.suffix = f"{self._own_reads.mark}{self.folders.note}.ffs{codec.suffixes[0] if codec else ''}"
+        note = self.folders.make_note(path, files)
+        self.suffix = f"{self._own_reads.mark}{note}.ffs{codec.suffixes[0] if codec else ''}"
         self.folders = self.folders.with_spellings(present)
         replacing = WriteMode.REPLACE_ALL if self._may_replace_all else WriteMode.REPLACE_SOME
         target = read_target(replacing if overwrite else WriteMode.APPEND, path, files, options, self.folders.rest)
@@ -292,7 +293,8 @@ class WriteJob:
             is_linked = are_one_history(
                 (*names, self.format.name), (*target.described, self.format, *self.format.history)
             )
-            if not (is_linked or self.format.name in names or self.options.format_name):
+            is_known = self.format.name in names or self._own_reads.has_name(self.format.name)
+            if not (is_linked or is_known or self.options.format_name):
                 raise several_there(self.path, (*names, self.format.name))
             refuse_other_types(target, self.format)
         return replaced

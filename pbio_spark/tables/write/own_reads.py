@@ -8,6 +8,7 @@ from posixpath import basename, dirname
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.globs import is_glob
+from pbio_spark.storage.growing import has_writer
 from pbio_spark.storage.listing import find_file
 from pbio_spark.storage.locations import among, locate, real_path, real_paths
 from pbio_spark.tables.files.listing import ListedFile, ListingOptions, list_files
@@ -48,18 +49,23 @@ class OwnReads:
         repeated = {path for path in files if self.mark in basename(path)} - self._listed
         arrived = {path for read in self._reads for path in self._find_arrived(read, files)} - repeated
         if doubtful := (arrived & self._listed) | self._find_rewritten(arrived, current):
-            raise _change_to_error(
-                files[min(doubtful)].path, "has arrived"
-            )  # A cache or another read may have its rows.
+            # A cache or another read may have its rows.
+            raise _change_to_error(files[min(doubtful)].path, "has arrived")
         if is_all:
             self._refuse_staying(given)
         removed = {path: file for path, file in files.items() if path not in arrived and path not in repeated}
         if not is_all:
             reached = set(filter(self._is_reached, set(map(dirname, removed))))
             removed = {path: file for path, file in removed.items() if dirname(path) in reached or path in self._listed}
+        for file in (file for file in removed.values() if has_writer(file.path)):
+            raise _change_to_error(file.path, "has been open for writing")
         refuse_unread_records(removed, self._reads, self._options)
         refuse_unread_folders(self._root, removed, self._reads, columns)
         return {given[path] for path in arrived}
+
+    def has_name(self, name: str) -> bool:
+        """Whether records of a name were read from the target."""
+        return any(name in read.names for read in self._reads)
 
     def check_file(self) -> None:
         """For a target that is one file, which cannot stay. Raises what `find_kept` raises."""

@@ -55,7 +55,7 @@ def refuse_unread_records(removed: Mapping[str, ListedFile], reads: Sequence[Rea
             for form in formats:
                 tolerated.setdefault(form, []).append(file.path)
     for form, paths in tolerated.items():
-        _read_strictly(paths, replace(plain, format_id=(form.id,)), reads)
+        _read_strictly(paths, replace(plain, format_id=(form.id,), encoding=reads[0].encoding), reads)
 
 
 def refuse_unread_folders(
@@ -89,7 +89,7 @@ def _check_format(form: Format, path: str, reads: Sequence[ReadListing]) -> None
         return
     hint = Remedy(
         "read a version that has all fields, with {readerFormat}; if there is none, append the records of each "
-        "{formatId} to a new folder"
+        "{formatId} to a new folder, with their name as {formatName}"
     )
     if any(read.is_of_table for read in taking):
         hint = f"give the table these fields with ALTER TABLE ADD COLUMNS, or {_ELSEWHERE}"

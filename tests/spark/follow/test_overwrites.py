@@ -107,9 +107,34 @@ def test_one_file_that_begins_with_the_only_read_one_continues_it(site):
     assert site.run() == ids(51, 60)
 
 
-def test_an_overwrite_without_rows_repeats_nothing(read):
-    pbio.write(pbio.scan(read.folder, predicate="n < 0"), read.folder, mode="overwrite")
-    assert read.run() == []
+@pytest.mark.parametrize("kept", [0, 50])
+def test_a_reload_whose_overwrite_has_no_new_rows_stops_the_stream_once(read, kept):
+    pbio.write(pbio.scan(read.folder, predicate=f"n <= {kept}"), read.folder, mode="overwrite", formatName="tick")
+    read.stops(AGAIN)
+    assert read.run(acceptDoubts="repeats") == read.run() == []
+
+
+def test_a_copy_that_joins_read_files_and_takes_their_place_stops_the_stream(read):
+    pbio.write(pbio.scan(read.folder), read.root / "copy", mode="append")
+    shutil.rmtree(read.folder)
+    (read.root / "copy").rename(read.folder)
+    read.stops(AGAIN)
+
+
+@pytest.mark.triggers
+def test_a_stream_that_begins_after_an_overwrite_may_lose_the_files_that_it_has_read(read):
+    compact(read, maxRecordsPerFile=40)
+    read.offset = None
+    query = read.start(maxFilesPerTrigger=1)
+    assert [row["n"] for row in query.batch()] == ids(40)
+    min(read.folder.glob("part-*")).unlink()
+    assert read.drain(query) == ids(41, 100)
+
+
+def test_whoever_may_overwrite_a_folder_may_write_its_notes(read):
+    read.folder.chmod(0o2775)
+    compact(read)
+    assert list_notes(read)[0].parent.stat().st_mode == read.folder.stat().st_mode
 
 
 @pytest.mark.parametrize("followed", ["", "day=1"])

@@ -137,6 +137,12 @@ def test_an_iceberg_table_converts_until_rows_are_deleted(convert, tmp_path):
         table.append(pa.table({"n": numbers}))
     data = f"{table.location().removeprefix('file://')}/data"
     assert convert(data) == ([1, 2, 3], "")
+    with table.update_schema() as update:
+        update.rename_column("n", "m")
+    assert convert(data)[0] is None
+    table = catalog.create_table("db.u", pa.schema({"n": pa.int64()}))
+    table.append(pa.table({"n": [1, 2, 3]}))
+    data = f"{table.location().removeprefix('file://')}/data"
     table.delete("n = 1")
     numbers, message = convert(data)
     assert (numbers, "pbio.write(table.scan().to_arrow()" in message) == (None, True)

@@ -47,7 +47,8 @@ ENTRIES = {
     "tables/files": list_options(Scope.READ, Scope.STREAM),
     "tables/query": list_options(*DECODES),
     "tables/stored_schema": list_options(Scope.STREAM) - EXCLUDED_BY_STORED_SCHEMAS,
-    "tables/write": list_options(*ENCODES) | {"readerFormat", "pbio.schemaLocation"},  # of the read that gave the rows
+    # The further ones are those of the read that gave the rows.
+    "tables/write": list_options(*ENCODES) | {"readerFormat", "pbio.schemaLocation", "formatId", "recursiveFileLookup"},
     "versioning/rows": list_options(*ENCODES) | {"readerFormat", "pbio.schemaLocation"},
 }
 """By a part of the package, the options of the entries that run it."""

@@ -1,5 +1,6 @@
 """The tables that we write have checksums: a flipped bit is an error, and never a wrong value."""
 
+import gzip
 import os
 import shutil
 from collections import Counter
@@ -300,3 +301,36 @@ def test_blocks_end_where_the_index_splits_a_file(tmp_path):
         ends = [block.end for block in read_sums(file, "")]
     points = load_sidecar(*locate(path)).points
     assert ends[:-1] == [point.offset for point in points] != []
+
+
+def test_verify_finds_a_flip_from_before_a_compression(tmp_path, run):
+    flip(path := write(tmp_path / "in"), 3000)
+    (packed := tmp_path / "a.ffs.gz").write_bytes(gzip.compress(path.read_bytes()))
+    assert "PBIO_CHECKSUM" in run("verify", packed).err
+
+
+@pytest.mark.more
+def test_our_own_append_to_an_indexed_file_fails_no_task_that_reads_it(tmp_path):
+    with pbio.open_writer(path := tmp_path / "a.ffs", SCHEMA, indexed=True) as writer:
+        writer.write(pa.table(make_rows(10_002, 4000)))
+    query = Query(tmp_path, schema=STREAMED, maxBatchBytes="1m")
+    (task,) = query.planner.partitions(query.offset, query.end())
+    batches = query.planner.read(task)
+    count = next(batches).num_rows
+    with pbio.open_writer(path, SCHEMA, indexed=True, append=True) as writer:
+        writer.write(pa.table(make_rows(1)))
+    assert count + sum(batch.num_rows for batch in batches) == 10_002
+
+
+def test_a_short_file_that_is_restored_after_its_batch_has_failed_comes_once(tmp_path):
+    data = (path := write(tmp_path, make_rows(2))).read_bytes()
+    flip(path, data.index(np.float64(1234.5).tobytes()))
+    query = Query(tmp_path, schema=STREAMED)
+    end = query.end()
+    with pytest.raises(pbio.PbioError, match="PBIO_CHECKSUM"):
+        query.tasks(end)
+    path.write_bytes(data)
+    query = Query(tmp_path, query.offset, STREAMED)
+    rows = [row for task in query.tasks(end) for row in task]
+    query.offset = end
+    assert rows + [row for batch in query.batches() for row in batch] == make_rows(2).to_pylist()

@@ -5,7 +5,10 @@ import pytest
 
 import pbio_spark as pbio
 from pbio_spark.wire import ItemKind, Scanner
+from tests import command
 from tests.spark.channels.query import Query, columns
+
+run = command.pbio
 
 COUNT = pbio.Format.of({"count": {"n": "int64", "more": "int64[9]"}})
 COLUMNS = columns(("n", pa.int64()))
@@ -85,3 +88,33 @@ def test_a_stream_waits_at_a_reserved_last_index_block(tmp_path):
         (first,) = query.numbers()
     (second,) = query.numbers()
     assert first + second == list(range(20))
+
+
+def test_a_reserved_index_block_after_a_record_that_ends_in_zeros_is_no_hole(tmp_path):
+    query, delivered = Query(tmp_path, None, COLUMNS), []
+    with pbio.open_writer(tmp_path / "a.ffs", {"r": {"n": "int64", "v": "float64[100]"}}, indexed=True) as writer:
+        for n in range(40):
+            writer.write({"n": n, "v": [1.0] + [0.0] * 99})
+            writer.flush()
+            delivered += query.numbers() if n % 4 == 3 else []
+    assert [n for batch in delivered + query.numbers() for n in batch] == list(range(40))
+
+
+def test_the_record_in_which_the_zeros_of_a_tail_begin_is_no_row(tmp_path):
+    items = write(path := tmp_path / "a.ffs")
+    for into in (12, 60):  # in the ID of its format, and in its values
+        torn = next(item for item in reversed(items[:400]) if into <= -item.offset % 512 < into + 8)
+        zero(path, torn.offset + -torn.offset % 512, 1 << 16)
+        assert "truncatedTail" in find_error(lambda: pbio.read_arrow(path)).hint
+        assert pbio.read_arrow(path, truncatedTail="ignore")["n"].to_pylist() == list(range(torn.ordinal))
+        items = write(path)
+
+
+def test_commands_that_skip_a_zeroed_sector_give_all_other_records(tmp_path, run):
+    items = write(path := tmp_path / "a.ffs")
+    torn = next(item for item in items[100:] if 8 <= item.end % 512 < 64)
+    zero(path, start := torn.end - torn.end % 512, 4096)
+    kept = sum(item.end <= start or item.offset >= start + 4096 for item in items)
+    assert len(run("cat", "--skip-bad", path).out.splitlines()) == kept
+    assert run("convert", "--skip-bad", path, "-o", tmp_path / "b.ffs").code == 0
+    assert pbio.scan(tmp_path / "b.ffs").count() == kept

@@ -88,3 +88,11 @@ def test_a_read_warns_if_a_number_loses_the_text_of_another_programs_folder(tmp_
     land(tmp_path, f"day={text}", 1)
     assert days(tmp_path).to_pylist() == [float(text)]
     assert [f"day={text}" in message for message in caplog.messages] == [True] * is_lost
+
+
+@pytest.mark.parametrize("texts", [["02134"], ["7", "12"]])
+def test_a_write_to_the_path_of_one_partition_keeps_the_type_of_the_table(tmp_path, caplog, texts):
+    add(tmp_path, list(range(len(texts))), texts)
+    pbio.write(pbio.scan(first := tmp_path / f"day={texts[0]}"), first, mode="overwrite")
+    pbio.write(pa.table({"n": [9]}), tmp_path / "day=9")
+    assert (days(tmp_path).to_pylist(), caplog.messages) == ([*texts, "9"], [])

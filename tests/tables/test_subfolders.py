@@ -89,3 +89,13 @@ def test_a_file_is_not_in_two_partitions(tmp_path):
     (tmp_path / "day=2").symlink_to(tmp_path / "day=1")
     with pytest.raises(pbio.PbioError, match="PBIO_BAD_PARTITIONS"):
         read(tmp_path)
+
+
+def test_many_folders_of_other_files_hide_no_records(tmp_path):
+    for name in (*(f"notes{number}" for number in range(17)), "z"):
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "README.txt").write_text("notes")
+    log(tmp_path / "a.ffs", 1)
+    log(tmp_path / "z/b.dat", 2)
+    with pytest.raises(pbio.PbioError, match="PBIO_LEFT_OUT"):
+        read(tmp_path)

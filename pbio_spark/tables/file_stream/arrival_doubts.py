@@ -56,7 +56,7 @@ def report_unknown(paths: Sequence[str], options: Options, reported: set[Doubt])
 def report_replacing(paths: Sequence[str], options: Options, reported: set[Doubt]) -> None:
     """Report the unread files that an overwrite has put in the place of read ones."""
     if paths:
-        reason = f"an overwrite has replaced files that the stream has read, by {name_some(paths)}"
+        reason = f"an overwrite or a copy has replaced files that the stream has read, by {name_some(paths)}"
         hint = f"to get each row of the folder once, {RENEW_TOGETHER}"
         doubt = Doubt(DoubtKind.READ_AGAIN, reason, hint, outcome="The rows that it has kept come twice")
         report_unless_accepted(doubt, "repeats", "if its rows are new or may come twice", options, paths[0], reported)

@@ -10,6 +10,7 @@ from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import list_names
 from pbio_spark.storage.locations import locate
 from pbio_spark.tables.file_stream.comparer import Comparer
+from pbio_spark.tables.file_stream.likeness import TELLING, agrees
 from pbio_spark.tables.file_stream.matching import Matched
 from pbio_spark.tables.file_stream.overwrite_notes import OverwriteNote, find_note, read_note, written_by
 from pbio_spark.tables.file_stream.progress import FileProgress, Progress
@@ -52,21 +53,27 @@ class OverwriteWatch:
             return _names_any(read_note(fs, path), gone)
 
         paths, list_notes = [], cache(list_names)
-        has_vanished = any(not file.is_gone for file in matched.gone)
+        vanished = [file for file in matched.gone if not file.is_gone]
         for stat in written:
             fs, path = locate(stat.path)
             with translated(path, fs):
                 if (note := find_note(path, partial(list_notes, fs))) is None:
-                    is_replacing = has_vanished and self._has_joined(stat, origins.get(stat.path))
+                    is_replacing = self._is_copy(stat, origins.get(stat.path), vanished)
                 else:
                     is_replacing = names_read_file(fs, note)
             paths += [stat.path] * is_replacing
         return paths
 
-    def _has_joined(self, stat: FileStat, origin: FileProgress | None) -> bool:
-        """Whether a written file has further records after those of a read one, as in a copy of several."""
-        whole = None if origin is None else self._comparer.walk_whole(stat)
-        return origin is not None and whole is not None and whole.to.ordinal > origin.to.ordinal
+    def _is_copy(self, stat: FileStat, origin: FileProgress | None, vanished: Sequence[FileProgress]) -> bool:
+        """Whether a written file begins like a read one that has just vanished, as after a swap of two folders.
+
+        If it continues that one, it repeats records only if another one has vanished too.
+        """
+        if not vanished or (whole := self._comparer.walk_whole(stat)) is None:
+            return False
+        if origin is not None:
+            return whole.to.ordinal > origin.to.ordinal
+        return any(min(whole.to.ordinal, file.to.ordinal) >= TELLING and agrees(whole, file) for file in vanished)
 
 
 def list_writes(unread: Iterable[FileStat]) -> tuple[str, ...]:

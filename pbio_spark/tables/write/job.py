@@ -293,8 +293,7 @@ class WriteJob:
             is_linked = are_one_history(
                 (*names, self.format.name), (*target.described, self.format, *self.format.history)
             )
-            is_known = self.format.name in names or self._own_reads.has_name(self.format.name)
-            if not (is_linked or is_known or self.options.format_name):
+            if not (is_linked or self.format.name in names or self.options.format_name):
                 raise several_there(self.path, (*names, self.format.name))
             refuse_other_types(target, self.format)
         return replaced

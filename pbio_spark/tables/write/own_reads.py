@@ -57,15 +57,12 @@ class OwnReads:
         if not is_all:
             reached = set(filter(self._is_reached, set(map(dirname, removed))))
             removed = {path: file for path, file in removed.items() if dirname(path) in reached or path in self._listed}
-        for file in (file for file in removed.values() if has_writer(file.path)):
-            raise _change_to_error(file.path, "has been open for writing")
+        for path, file in removed.items():
+            if f"{path}/" != self._root and has_writer(path):  # The writer of a target that is one file is this job.
+                raise _change_to_error(file.path, "has been open for writing")
         refuse_unread_records(removed, self._reads, self._options)
         refuse_unread_folders(self._root, removed, self._reads, columns)
         return {given[path] for path in arrived}
-
-    def has_name(self, name: str) -> bool:
-        """Whether records of a name were read from the target."""
-        return any(name in read.names for read in self._reads)
 
     def check_file(self) -> None:
         """For a target that is one file, which cannot stay. Raises what `find_kept` raises."""

@@ -24,7 +24,7 @@ from enum import Enum, auto
 from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
 
-from ecode.support.remedies import Remedy
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import visible_fields
@@ -148,9 +148,10 @@ class WriteTarget:
 
 def several_there(path: str | None, names: Collection[str]) -> PbioError:
     """Return the error for a write after which a folder would hold records of several names."""
+    choices = Remedies(*(Remedy("{formatName}={}", shown(name)) for name in names), by=" or ")
     return PbioError(
         "PBIO_SEVERAL_FORMATS",
         f"the folder would hold records of several types: {', '.join(map(shown, names))}",
         file=path,
-        hint=Remedy("name the new records with the option {formatName}={}", shown(next(iter(names)))),
+        hint=Remedy("say which of them the new records are, with the option {}", choices),
     )

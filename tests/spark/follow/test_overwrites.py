@@ -107,18 +107,26 @@ def test_one_file_that_begins_with_the_only_read_one_continues_it(site):
     assert site.run() == ids(51, 60)
 
 
+@pytest.fixture
+def written(site):
+    for first in (1, 51):
+        write(site.folder, ids(first, first + 49), mode="append")
+    assert sorted(site.run()) == ids(100)
+    return site
+
+
 @pytest.mark.parametrize("kept", [0, 50])
-def test_a_reload_whose_overwrite_has_no_new_rows_stops_the_stream_once(read, kept):
-    pbio.write(pbio.scan(read.folder, predicate=f"n <= {kept}"), read.folder, mode="overwrite", formatName="tick")
-    read.stops(AGAIN)
-    assert read.run(acceptDoubts="repeats") == read.run() == []
+def test_a_reload_whose_overwrite_has_no_new_rows_stops_the_stream_once(written, kept):
+    write(written.folder, pa.array(ids(kept), pa.int64()))
+    written.stops(AGAIN)
+    assert written.run(acceptDoubts="repeats") == written.run() == []
 
 
-def test_a_copy_that_joins_read_files_and_takes_their_place_stops_the_stream(read):
-    pbio.write(pbio.scan(read.folder), read.root / "copy", mode="append")
-    shutil.rmtree(read.folder)
-    (read.root / "copy").rename(read.folder)
-    read.stops(AGAIN)
+def test_a_copy_that_joins_read_files_and_takes_their_place_stops_the_stream(written):
+    pbio.write(pbio.scan(written.folder), written.root / "copy", mode="append", formatName="tick")
+    shutil.rmtree(written.folder)
+    (written.root / "copy").rename(written.folder)
+    written.stops(AGAIN)
 
 
 @pytest.mark.triggers

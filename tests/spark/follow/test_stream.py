@@ -88,7 +88,7 @@ def test_each_run_resumes_where_the_last_one_ended(run: Start, sink: Sink, folde
     run()
     assert sink.batches[3] == [21]
     last = offsets(tmp_path)[-1]
-    assert set(last) == {"version", "names", "formats", "bodies", "watermark", "files", "columns", "roots"}
+    assert set(last) == {"version", "names", "formats", "bodies", "watermark", "horizon", "files", "columns", "roots"}
     assert last["names"] == ["reading"]
     assert len(last["formats"]) == 3
     assert last["files"][str(folder / "c")]["to"][:2] == [len(data), 2]

@@ -98,3 +98,16 @@ def test_spark_reads_partitions_as_its_batches_and_streams_have_written_them(spa
         stream.start(sink, "pbio", partitionBy=names, checkpointLocation=str(tmp_path / "at")).awaitTermination()
         again = spark.read.load(sink, "pbio")
         assert (again.dtypes, again.where("fw = '1.10'").collect()) == (rows.dtypes, rows.collect())
+
+
+@pytest.mark.more
+def test_a_dynamic_compaction_of_one_name_keeps_that_name_beside_another(spark, tmp_path):
+    add(tmp_path, [1], [1])
+    add(tmp_path, [2], [2], formatName="other")
+    with adapter(spark, True):
+        rows = spark.read.load(str(tmp_path), "pbio", formatName="record")
+        writer = rows.write.option("partitionOverwriteMode", "dynamic")
+        with pytest.raises(Exception, match="formatName=other or formatName=record"):
+            writer.save(str(tmp_path), "pbio", "overwrite", "day")
+        writer.save(str(tmp_path), "pbio", "overwrite", "day", formatName="record")
+    assert [read(tmp_path, formatName=name) for name in ("record", "other")] == [[1], [2]]

@@ -41,9 +41,11 @@ def test_compiling_begins_when_writes_add_up(tmp_path):
 @pytest.mark.parametrize("machine", ["le64", "be32"])
 @pytest.mark.parametrize("frame", [FRAME, EXTREMES], ids=["nested", "extremes"])
 def test_records_and_their_ranges_are_those_of_machine_code(tmp_path, monkeypatch, frame, machine):
+    monkeypatch.setattr("pbio_spark.tables.write.staging.OUTLINED", 0)
+
     def write(few_values):
         monkeypatch.setattr(lazy, "FEW_VALUES", few_values)
-        pb.write(frame, folder := tmp_path / str(few_values), machine=machine, nulls="mask", checksums=True)
+        pb.write(frame, folder := tmp_path / str(few_values), machine=machine, nulls="mask")
         sidecar, records = (path.read_bytes() for path in sorted(folder.glob("*part*")))
         return json.loads(sidecar)["ranges"], records
 

@@ -175,3 +175,30 @@ def test_a_conversion_in_place_keeps_records_of_another_name(tmp_path, monkeypat
         main()
     assert "PBIO_OVERWRITES_ITSELF" in capsys.readouterr().err
     assert read(file, formatName="alarm") == [2]
+
+
+def test_a_log_that_a_writer_has_open_stays(tmp_path):
+    with pbio.open_writer(tmp_path / "live.ffs", {"record": {"n": "int64"}}) as writer:
+        writer.write({"n": 1})
+        writer.flush()
+        with pytest.raises(pbio.PbioError, match="PBIO_FILE_CHANGED"):
+            pbio.write(pbio.scan(tmp_path), tmp_path, mode="overwrite")
+        writer.write({"n": 2})
+    pbio.write(pbio.scan(tmp_path), tmp_path, mode="overwrite")
+    assert read(tmp_path) == [1, 2]
+
+
+def test_a_tolerant_read_in_another_encoding_compacts(tmp_path):
+    pbio.write(pa.table({"text": ["caf#"]}), path := tmp_path / "a.ffs", checksums=False)
+    path.write_bytes(path.read_bytes().replace(b"caf#", "café".encode("latin-1")))
+    pbio.write(pbio.scan(tmp_path, encoding="latin-1", truncatedTail="ignore"), tmp_path, mode="overwrite")
+    assert pbio.read_arrow(tmp_path)["text"].to_pylist() == ["café"]
+
+
+def test_the_manuals_copy_of_each_format_keeps_the_names(tmp_path):
+    (old := tmp_path / "old").mkdir()
+    log(old / "a.ffs", 1, "temp")
+    log(old / "b.ffs", 2, "gps")
+    for form in pbio.read_formats(old):
+        pbio.write(pbio.scan(old, formatId=form.id.hex()), tmp_path / "new", mode="append", formatName=form.name)
+    assert [read(tmp_path / "new", formatName=name) for name in ("temp", "gps")] == [[1], [2]]

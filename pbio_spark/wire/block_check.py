@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ctypes
-import os
 from bisect import bisect_right
 from collections.abc import Buffer, Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -15,7 +14,7 @@ import numpy as np
 import xxhash
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.wire.checksums import BlockSum, mismatch_to_error, read_sums, sums_to_item
+from pbio_spark.wire.checksums import BlockSum, mismatch_to_error, read_sums
 from pbio_spark.wire.container import Item, Scanner
 from pbio_spark.wire.indexes.index import last_block
 
@@ -139,10 +138,13 @@ class BlockCheck:
             self.catch_up(end)
 
     def _was_appended_to(self, end: int) -> bool:
-        """Whether a writer has gone on in the last index block of the open block, after comparing that itself."""
+        """Whether a writer has gone on in the last index block, which lies in the open block.
+
+        One that leaves new checksums has compared the old ones itself.
+        """
         summed = self._sums[-1].end
         with suppress(PbioError):
-            if self._source.seek(0, os.SEEK_END) > summed + len(sums_to_item(list(self._sums))):
+            if (sums := read_sums(self._source, self._name)) and sums[-1].end > summed:
                 patched = last_block(Scanner(self._source, self._name), summed)
                 return max(self.compared, patched.start) < min(end, patched.stop)
         return False

@@ -84,7 +84,8 @@ def find_zeroed(source: Source, name: str, start: int, end: int, *, is_thorough:
         return None
     if after is None:
         reason = "the file ends in zeros that begin inside this record, so it may be half written"
-        hint = Remedies("have the file sent again", Remedy("{truncatedTail}=ignore reads up to here"), by="; or ")
+        remedy = Remedy("{truncatedTail}=ignore reads up to here, and with {acceptDoubts}=zeros this record too")
+        hint = Remedies("have the file sent again", remedy, by="; or ")
         return TruncatedError("PBIO_TRUNCATED", reason, file=name, offset=start, hint=hint)
     reason = f"zero bytes begin inside the record, and go on to offset {after}, before further data"
     return PbioError("PBIO_BAD_ITEM", reason, file=name, offset=start, hint=GO_ON)

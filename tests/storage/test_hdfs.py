@@ -103,7 +103,7 @@ def test_an_index_replaces_the_earlier_one(hdfs, protocol, pbio):
     import pbio_spark
 
     root = unused_url(hdfs, protocol)
-    with pbio_spark.open_writer(f"{root}/a.ffs", {"r": {"n": "int64"}}) as writer:
+    with pbio_spark.open_writer(f"{root}/a.ffs", {"r": {"n": "int64"}}, checksums=False) as writer:
         writer.write(pa.table({"n": range(20_000)}))
     fs, folder = locate(root)
     assert pbio("index", root).code == 0

@@ -289,4 +289,4 @@ def test_a_stream_keeps_its_schema_in_the_bucket(s3, tmp_path):
     save(job.folder, pa.record_batch({"n": [1]}), **s3.options)
     assert job.run() == [{"n": 1}]
     save(job.folder, pa.record_batch({"text": ["two"]}), overwrite=True, **s3.options)
-    assert job.run() == [{"n": None, "text": "two"}]
+    assert job.run(acceptDoubts="repeats") == [{"n": None, "text": "two"}]

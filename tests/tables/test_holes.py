@@ -107,6 +107,8 @@ def test_the_record_in_which_the_zeros_of_a_tail_begin_is_no_row(tmp_path):
         zero(path, torn.offset + -torn.offset % 512, 1 << 16)
         assert "truncatedTail" in find_error(lambda: pbio.read_arrow(path)).hint
         assert pbio.read_arrow(path, truncatedTail="ignore")["n"].to_pylist() == list(range(torn.ordinal))
+        if into > 12:
+            assert pbio.scan(path, truncatedTail="ignore", acceptDoubts="zeros").count() == torn.ordinal + 1
         items = write(path)
 
 

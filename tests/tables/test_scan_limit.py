@@ -28,3 +28,14 @@ def test_a_count_and_a_read_of_named_columns_pass(path, caplog):
     assert pbio.scan(path, scanLimit="1k").count() == ROWS + 1
     assert pbio.read_arrow(path, scanLimit="1k", columns=["n"]).num_rows == ROWS + 1
     assert not caplog.messages
+
+
+def test_an_earlier_version_beyond_the_limit_reaches_the_latest(tmp_path):
+    old = pbio.Format.of({"a": {"temp": "int64"}})
+    with pbio.open_writer(
+        path := tmp_path / "a.ffs", pbio.evolve(old, {"a": {"t": "int64"}}, changes={"temp": "t"})
+    ) as writer:
+        writer.write(pa.table({"t": range(ROWS)}))
+    with pbio.open_writer(path, old, append=True) as writer:
+        writer.write({"temp": 7})
+    assert pbio.read_arrow(path, scanLimit="1k", readerFormat="latest")["t"][-1].as_py() == 7

@@ -91,7 +91,8 @@ def open_chunker(
     is_of_ffs = part.start and part.raw is None and part.records is None  # only streams begin inside a ULog file
     chunker = None if is_of_ffs else choose_chunker(source, part.name, part.raw, plan.limits, plan.selection.names)
     if chunker is None:
-        store, resumption = plan.store if finder is None else finder, Resumption(part.anchors, plan.errors.resync)
+        store = plan.store if finder is None else finder
+        resumption = Resumption(part.anchors, plan.errors.resync, plan.errors.takes_zeros)
         of_items = Chunker(source, part.name, plan.formats, store, plan.limits, plan.walk, resumption)
         if part.sums:
             may_sweep = plan.sweep is not None and part.end - part.start > FIRST_WINDOW

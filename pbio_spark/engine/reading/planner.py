@@ -79,6 +79,7 @@ from pbio_spark.engine.reading.walking.sweep import LEAST_SWEPT
 from pbio_spark.engine.reading.walking.sweep_loop import sweep_kernel
 from pbio_spark.engine.reading.walking.walk import walk_kernel
 from pbio_spark.formats import Format
+from pbio_spark.formats.history import prior_ids
 from pbio_spark.formats.merge import merge
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.versioning.catalogue import Catalogue, order_versions
@@ -339,7 +340,10 @@ def plan_in_task(
     Returns the plan with the units that the format adds, its converter, and what the next call can share with it.
     """
     selection = plan.selection
-    if selection.is_inferred and (plan.pushdown is None or len(plan.pushdown.schema)):
+    is_count = plan.pushdown is not None and not len(plan.pushdown.schema)
+    has_version = selection.request is not None and bool(selection.request.reader.types)
+    is_earlier = has_version and any(form.id in prior_ids(known) for known in plan.formats)
+    if selection.is_inferred and not (is_count or is_earlier):
         refuse_unplanned_columns(file, form, selection.reader_schema, selection.presentation, selection.aliases)
     with _in_task:
         shared = shared or share_plans(plan)

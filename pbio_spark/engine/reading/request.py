@@ -103,12 +103,14 @@ class ErrorPolicy:
             must end at an item boundary: if not, the plan was wrong, which is an error in every mode.
         ignore_corrupt_files: whether damage between records is only logged, without an error or a row.
         resync: whether to search for sound records after damage if no index or file index names them.
+        takes_zeros: whether a last record counts although the zeros at the end of its file begin in it.
     """
 
     mode: Literal["FAILFAST", "PERMISSIVE", "DROPMALFORMED"] = "FAILFAST"
     tail: Literal["error", "ignore", "planned"] = "error"
     ignore_corrupt_files: bool = False
     resync: bool = False
+    takes_zeros: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache, partial
+from posixpath import dirname
 from typing import TYPE_CHECKING
 
 from pbio_spark.storage.errors import translated
@@ -41,16 +42,23 @@ class OverwriteWatch:
         origins, seen = matched.origins, {None, *start.writes}
         new = (stat for stat in stats if stat.path not in origins or origins[stat.path].key != stat.key)
         written = [stat for stat in new if written_by(stat.path) not in seen]
-        gone: dict[str, list[FileProgress]] = {}
-        for file in (*matched.gone, *list_forgotten()) if written else ():
+        # A mirror of the folder may get the new files before it loses the old ones.
+        folders = {dirname(stat.path) for stat in written}
+        beside = [
+            file
+            for stat in (stats if written else ())
+            if (file := origins.get(stat.path)) and file.key == stat.key and dirname(stat.path) in folders
+        ]
+        read: dict[str, list[FileProgress]] = {}
+        for file in (*matched.gone, *list_forgotten(), *beside) if written else ():
             if file.to.digest:
-                gone.setdefault(file.head, []).append(file)
-        if not gone:
+                read.setdefault(file.head, []).append(file)
+        if not read:
             return []
 
         @cache
         def names_read_file(fs: AbstractFileSystem, path: str) -> bool:
-            return _names_any(read_note(fs, path), gone)
+            return _names_any(read_note(fs, path), read)
 
         paths, list_notes = [], cache(list_names)
         vanished = [file for file in matched.gone if not file.is_gone]
@@ -72,7 +80,7 @@ class OverwriteWatch:
         if not vanished or (whole := self._comparer.walk_whole(stat)) is None:
             return False
         if origin is not None:
-            return whole.to.ordinal > origin.to.ordinal
+            return whole.to.ordinal > origin.to.ordinal and not origin.has_more
         return any(min(whole.to.ordinal, file.to.ordinal) >= TELLING and agrees(whole, file) for file in vanished)
 
 

@@ -506,7 +506,8 @@ class Options:
         (),
         *READS,
         doc="The doubts about files that neither stop a read nor warn. It then delivers what it would with "
-        "`strict=false`. A batch raises only the doubt named `lengths`.",
+        "`strict=false`. A batch raises only the doubt named `lengths`; with `zeros`, it keeps a last record "
+        "that may be half written.",
     )
     on_new_format: Literal["ignore", "log", "fail"] = option(
         values.one_of("ignore", "log", "fail"),

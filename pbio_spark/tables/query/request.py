@@ -64,7 +64,11 @@ def options_to_request(
         on_reject=options.on_reject,
         on_unfilled=options.on_unfilled,
         errors=ErrorPolicy(
-            options.mode, "error" if is_tail_error else "ignore", options.ignore_corrupt_files, options.resync
+            options.mode,
+            "error" if is_tail_error else "ignore",
+            options.ignore_corrupt_files,
+            options.resync,
+            takes_zeros="zeros" in options.accept_doubts,
         ),
         limits=BatchLimits(options.records_per_batch, options.max_batch_bytes),
         strict=resolve_strictness(options.strict),  # tasks may run where the variable is not set

@@ -15,6 +15,7 @@ import pyarrow.compute as pc
 from ecode.support.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.values.python_rows import check_years
+from pbio_spark.storage.locations import full_path, locate
 from pbio_spark.tables.files.folder_types import name_to_types, types_to_note
 from pbio_spark.tables.files.listing import NULL_PARTITION, ListedFile, unescape_name
 from pbio_spark.tables.files.partitions import partition_schema, partition_value
@@ -56,12 +57,12 @@ class FolderColumns:
 
         A path that is a partition itself keeps the types that its files note for the folders above them.
         """
-        above = takewhile(lambda name: "=" in name, reversed(path.rstrip("/").split("/")))
-        depth = sum(1 for _ in above)
+        names = full_path(*locate(path)).rstrip("/").split("/")
+        depth = sum(1 for _ in takewhile(lambda name: "=" in name, reversed(names)))
         outer: tuple[pa.DataType | None, ...] = ()
         for file in files if depth else ():
-            types = name_to_types(file.path)
-            if outer := types[: max(len(types) - len(file.partition or self.columns), 0)]:
+            types, inner = name_to_types(file.path), file.path.count("/") - len(names)
+            if outer := types[: max(len(types) - inner, 0)]:
                 break
         kept = (*(None,) * depth, *outer)[-depth:] if depth else ()
         return types_to_note((*kept, *(column.type for column in self.columns)))

@@ -64,6 +64,11 @@ class OwnReads:
         refuse_unread_folders(self._root, removed, self._reads, columns)
         return {given[path] for path in arrived}
 
+    def check_writer(self) -> None:
+        """For a target that is one file, before the job opens it. Raises PBIO_FILE_CHANGED."""
+        if self._reads and has_writer(self._root.rstrip("/")):
+            raise _change_to_error(self._path, "has been open for writing")
+
     def check_file(self) -> None:
         """For a target that is one file, which cannot stay. Raises what `find_kept` raises."""
         if self.find_kept([self._path]):

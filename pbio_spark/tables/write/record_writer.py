@@ -159,6 +159,8 @@ def write_file(
     _check_options(given, path)
     placement = place_rows(resolve_write(options, schema, _read_target(path, options, schema)))
     encoder, rows, written_units = PlacedEncoder(placement, options), 0, dict[units.Path, str]()
+    own_reads = OwnReads(path, options, reads, [path])
+    own_reads.check_writer()
     file = open_items(path, options.compression, is_hidden=True, checksums=options.checksums)
     try:
         if placement.origin is not None:
@@ -170,7 +172,7 @@ def write_file(
             file.add_items(encoder.format, memoryview(encoded.buffer), encoded.offsets.data)
             rows += batch.num_rows
         file.describe(encoder.format)
-        OwnReads(path, options, reads, [path]).check_file()
+        own_reads.check_file()
         RecordWriter(path, encoder.format, file, options).close()
     except BaseException:
         file.abandon()

@@ -178,3 +178,20 @@ def test_a_file_whose_first_record_is_large_is_known(site):
     site.run()
     pbio.write(pa.table({"n": [2], "text": ["y"]}), site.folder, mode="overwrite")
     site.stops(AGAIN)
+
+
+def test_a_mirror_that_gets_the_new_files_before_it_loses_the_old_ones_stops_the_stream(written):
+    source = shutil.copytree(written.folder, written.root / "source")
+    pbio.write(pbio.scan(source), source, mode="overwrite", maxRecordsPerFile=30)
+    shutil.copytree(source, written.folder, dirs_exist_ok=True)
+    written.stops(AGAIN)
+
+
+@pytest.mark.triggers
+def test_a_written_file_that_moves_while_it_is_partly_read_is_no_copy(written):
+    write(written.folder, ids(101, 300), mode="append")
+    query = written.start(maxBytesPerTrigger=1000)
+    first = [row["n"] for row in query.batch()]
+    min(written.folder.glob("part-*"), key=lambda path: path.stat().st_size).unlink()
+    written.offset, written.folder = query.offset, written.folder.rename(written.root / "moved")
+    assert first + written.run() == ids(101, 300)

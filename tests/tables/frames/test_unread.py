@@ -181,8 +181,9 @@ def test_a_log_that_a_writer_has_open_stays(tmp_path):
     with pbio.open_writer(tmp_path / "live.ffs", {"record": {"n": "int64"}}) as writer:
         writer.write({"n": 1})
         writer.flush()
-        with pytest.raises(pbio.PbioError, match="PBIO_FILE_CHANGED"):
-            pbio.write(pbio.scan(tmp_path), tmp_path, mode="overwrite")
+        for path in (tmp_path, tmp_path / "live.ffs"):
+            with pytest.raises(pbio.PbioError, match="PBIO_FILE_CHANGED"):
+                pbio.write(pbio.scan(path), path, mode="overwrite")
         writer.write({"n": 2})
     pbio.write(pbio.scan(tmp_path), tmp_path, mode="overwrite")
     assert read(tmp_path) == [1, 2]

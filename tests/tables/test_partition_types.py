@@ -100,7 +100,7 @@ def test_a_write_to_the_path_of_one_partition_keeps_the_type_of_the_table(tmp_pa
 
 def test_a_partition_that_is_divided_by_its_relative_path_keeps_the_types_above_it(tmp_path, monkeypatch):
     add(tmp_path, [1], ["007"])
+    pbio.write(pa.table({"n": [1], "hour": [3]}), tmp_path / "day=007", mode="overwrite", partitionColumns="hour")
     monkeypatch.chdir(tmp_path / "day=007")
-    pbio.write(pa.table({"n": [1], "hour": [3]}), "../day=007", mode="overwrite", partitionColumns="hour")
     pbio.write(pa.table({"n": [1], "b": ["x"]}), "hour=3", mode="overwrite", partitionColumns="b")
     assert pbio.read_arrow(tmp_path).to_pylist() == [{"n": 1, "day": "007", "hour": 3, "b": "x"}]

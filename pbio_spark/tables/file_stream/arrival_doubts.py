@@ -15,7 +15,7 @@ from pbio_spark.tables.file_stream.likeness import ReadFile, find_overlap
 from pbio_spark.tables.file_stream.omissions import name_some
 from pbio_spark.tables.file_stream.outcomes import Original, Overlap, Tie
 from pbio_spark.tables.file_stream.progress import FileProgress, Progress
-from pbio_spark.tables.file_stream.stat import FileStat, may_end_with_sums
+from pbio_spark.tables.file_stream.stat import FileStat
 from pbio_spark.tables.files.accepted import report_unless_accepted
 from pbio_spark.tables.options.options import Options
 
@@ -117,18 +117,19 @@ def report_planned(end: Progress, batch: Sequence[FileProgress], options: Option
 def report_overwritten(stat: FileStat, file: FileProgress, comparer: Comparer, options: Options) -> None:
     """Report a file that has lost the rows of a planned batch. Only a later offset can tell that they are unread.
 
-    A file that was repaired after its batch had failed loses nothing: it has most of its records, or the same length.
+    A file that was repaired after its batch had failed loses nothing: it has most of its records, or its length and
+    a sample after the first record.
     """
     if (whole := comparer.walk_whole(stat)) is None:
-        overlap, has_same_ends = Overlap.NONE, False
+        overlap, is_repaired = Overlap.NONE, False
     else:
         overlap = find_overlap(stat, whole, ReadFile(file, Original.VANISHED), comparer)
-        has_same_start = whole.head == file.head or may_end_with_sums(stat, whole.to.offset)
-        has_same_ends = has_same_start and whole.to.offset == file.to.offset
+        shares_sample = not file.to.to_samples().items().isdisjoint(whole.samples.items())
+        is_repaired = shares_sample and whole.to.offset == file.to.offset
     if whole is not None and overlap is Overlap.BEGINNING:
         reason = f"the file has only {whole.to.ordinal} of the {file.to.ordinal} records that a planned batch ends with"
         _report_lost(Doubt(DoubtKind.ROWS_GONE, reason, _SEND_WHOLE), stat.path, options)
-    elif overlap is Overlap.NONE and not has_same_ends and file.start and file.to.ordinal > file.start.ordinal:
+    elif overlap is Overlap.NONE and not is_repaired and file.start and file.to.ordinal > file.start.ordinal:
         reason = "the file was overwritten before a planned batch had read its records"
         _report_lost(Doubt(DoubtKind.ROWS_GONE, reason, _PUT_BACK), stat.path, options)
 

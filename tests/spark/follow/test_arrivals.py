@@ -748,3 +748,18 @@ def test_the_table_never_drops_a_stranger_or_repeats_a_tied_file_in_silence():
         for tie in Tie:
             for overlap in (Overlap.ALL, Overlap.BEGINNING):
                 assert decide(original, tie, overlap, is_telling=True) is not FileOutcome.NEW
+
+
+@pytest.mark.parametrize("boot", [[], [1]])
+def test_another_log_of_the_same_length_is_no_repair_of_a_planned_one(tmp_path, monkeypatch, boot):
+    site = Landing(tmp_path, "ffs", monkeypatch)
+
+    def write(first):
+        with pbio.open_writer(site.folder / "a.log", {"tick": {"n": "int64"}}) as writer:
+            writer.write([{"n": number} for number in (*boot, *ids(first, first + 20))])
+
+    write(500)
+    end = site.start().end()
+    write(600)
+    with pytest.raises(PbioError, match=GONE):
+        site.start().tasks(end)

@@ -67,16 +67,18 @@ class Folders:
 
     def files_there(self) -> list[FileStat]:
         """The existing files, whatever is gone, without the headers of a list. Raises what `list_files` raises."""
+        return stat_files(self._list_without_search(lambda path: True))
+
+    def _list_without_search(self, may_be_gone: Callable[[str], bool]) -> list[ListedFile]:
         options = replace(self._options, recursive_file_lookup=bool(self._options.recursive_file_lookup))
-        return stat_files(list_by_paths(self._paths, options, lambda path: True))
+        return list_by_paths(self._paths, options, may_be_gone)
 
     def _list(self, may_be_gone: Callable[[str], bool]) -> list[ListedFile]:
         """The existing files. If that takes long, the next listings do not search the subfolders."""
-        began, options = time.monotonic(), self._options
-        if options.recursive_file_lookup is None and began < self._next_search:
-            return list_by_paths(self._paths, replace(options, recursive_file_lookup=False), may_be_gone)
+        if (began := time.monotonic()) < self._next_search:
+            return self._list_without_search(may_be_gone)
         with warning_once(self._warned):
-            files = list_by_paths(self._paths, options, may_be_gone)
+            files = list_by_paths(self._paths, self._options, may_be_gone)
         if (took := time.monotonic() - began) > SLOW_LISTING:
             self._next_search = began + min(100 * took, 600)
         return files

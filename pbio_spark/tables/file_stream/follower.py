@@ -43,7 +43,7 @@ from pbio_spark.tables.file_stream.forgotten import ForgottenFiles, mark_as_gone
 from pbio_spark.tables.file_stream.indexed import IndexedFiles
 from pbio_spark.tables.file_stream.matching import Matched, match
 from pbio_spark.tables.file_stream.omissions import Omissions, name_some
-from pbio_spark.tables.file_stream.overwrites import OverwriteWatch, list_writes
+from pbio_spark.tables.file_stream.overwrites import list_writes, select_replacing
 from pbio_spark.tables.file_stream.progress import NOWHERE, SHOWN, FileProgress, Progress, read_to
 from pbio_spark.tables.file_stream.queue import FileQueue
 from pbio_spark.tables.file_stream.stat import (
@@ -118,7 +118,6 @@ class FileFollower:
         begins_whole = compares_all or resolve_strict(options.strict)
         self._comparer = Comparer(self._formats_of, self._indexed.find, begins_whole=begins_whole)
         self._forgotten = ForgottenFiles(options.schema_location, self._comparer)
-        self._overwrites = OverwriteWatch(self._comparer)
         self._reported: set[Doubt] = set()
         self._moves: Sequence[tuple[str, str]] = ()
         self._expected: set[str] = set()
@@ -211,7 +210,7 @@ class FileFollower:
         headless, refusals = (set(), {}) if headers is None else (headers.waiting, headers.refusals)
         arrivals = self._open_arrivals(start, stats, matched)
         self._structs.check_files(start, stats, matched.origins)
-        replacing = self._overwrites.select_replacing(start, stats, matched, partial(self._forgotten.list_files, start))
+        replacing = select_replacing(start, stats, matched, self._comparer, self._forgotten.list_files)
         report_replacing(replacing, self._options, self._reported)
         for file in (file for file in matched.gone if file.has_more):
             refuse_loss(replace(file, start=None), options=self._options)

@@ -1,8 +1,8 @@
-"""`OverwriteWatch`: finds the files that an overwrite has put in the place of files that a stream has read."""
+"""Finds the files that an overwrite has put in the place of files that a stream has read."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import cache, partial
 from posixpath import dirname
 from typing import TYPE_CHECKING
@@ -22,66 +22,41 @@ if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
 
 
-class OverwriteWatch:
-    """That of one run of a stream."""
+def select_replacing(
+    start: Progress,
+    stats: Sequence[FileStat],
+    matched: Matched,
+    comparer: Comparer,
+    list_forgotten: Callable[[Progress], Sequence[FileProgress]],
+) -> list[str]:
+    """The paths of such files, of the writes that no earlier offset has seen.
 
-    def __init__(self, comparer: Comparer) -> None:
-        self._comparer = comparer
+    A new file with all records of a replaced one continues that. So it repeats nothing, unless another one is gone.
+    """
+    origins, seen = matched.origins, {None, *start.writes}
+    known = {stat.path for stat in stats if stat.path in origins and origins[stat.path].key == stat.key}
+    written = [stat for stat in stats if stat.path not in known and written_by(stat.path) not in seen]
+    if not written:
+        return []
+    # A mirror of the folder may get the new files before it loses the old ones.
+    folders = {dirname(stat.path) for stat in written}
+    beside = (origins[path] for path in known if dirname(path) in folders)
+    read = [file for file in (*matched.gone, *list_forgotten(start), *beside) if file.to.digest]
+    vanished = [file for file in matched.gone if not file.is_gone]
+    list_notes = cache(list_names)
 
-    def select_replacing(
-        self,
-        start: Progress,
-        stats: Sequence[FileStat],
-        matched: Matched,
-        list_forgotten: Callable[[], Sequence[FileProgress]],
-    ) -> list[str]:
-        """The paths of such files, of the writes that no earlier offset has seen.
+    @cache
+    def names_read_file(fs: AbstractFileSystem, path: str) -> bool:
+        return _names_any(read_note(fs, path), read)
 
-        A new file with all records of a replaced one continues that. So it repeats nothing, unless another one is gone.
-        """
-        origins, seen = matched.origins, {None, *start.writes}
-        new = (stat for stat in stats if stat.path not in origins or origins[stat.path].key != stat.key)
-        written = [stat for stat in new if written_by(stat.path) not in seen]
-        # A mirror of the folder may get the new files before it loses the old ones.
-        folders = {dirname(stat.path) for stat in written}
-        beside = [
-            file
-            for stat in (stats if written else ())
-            if (file := origins.get(stat.path)) and file.key == stat.key and dirname(stat.path) in folders
-        ]
-        read: dict[str, list[FileProgress]] = {}
-        for file in (*matched.gone, *list_forgotten(), *beside) if written else ():
-            if file.to.digest:
-                read.setdefault(file.head, []).append(file)
-        if not read:
-            return []
+    def is_replacing(stat: FileStat) -> bool:
+        fs, path = locate(stat.path)
+        with translated(path, fs):
+            if note := find_note(path, partial(list_notes, fs)):
+                return names_read_file(fs, note)
+            return _is_copy(stat, origins.get(stat.path), vanished, comparer)
 
-        @cache
-        def names_read_file(fs: AbstractFileSystem, path: str) -> bool:
-            return _names_any(read_note(fs, path), read)
-
-        paths, list_notes = [], cache(list_names)
-        vanished = [file for file in matched.gone if not file.is_gone]
-        for stat in written:
-            fs, path = locate(stat.path)
-            with translated(path, fs):
-                if (note := find_note(path, partial(list_notes, fs))) is None:
-                    is_replacing = self._is_copy(stat, origins.get(stat.path), vanished)
-                else:
-                    is_replacing = names_read_file(fs, note)
-            paths += [stat.path] * is_replacing
-        return paths
-
-    def _is_copy(self, stat: FileStat, origin: FileProgress | None, vanished: Sequence[FileProgress]) -> bool:
-        """Whether a written file begins like a read one that has just vanished, as after a swap of two folders.
-
-        If it continues that one, it repeats records only if another one has vanished too.
-        """
-        if not vanished or (whole := self._comparer.walk_whole(stat)) is None:
-            return False
-        if origin is not None:
-            return whole.to.ordinal > origin.to.ordinal and not origin.has_more
-        return any(min(whole.to.ordinal, file.to.ordinal) >= TELLING and agrees(whole, file) for file in vanished)
+    return [stat.path for stat in written if is_replacing(stat)] if read else []
 
 
 def list_writes(unread: Iterable[FileStat]) -> tuple[str, ...]:
@@ -89,7 +64,22 @@ def list_writes(unread: Iterable[FileStat]) -> tuple[str, ...]:
     return tuple(sorted(set(filter(None, (written_by(stat.path) for stat in unread)))))
 
 
-def _names_any(note: OverwriteNote, by_head: Mapping[str, Sequence[FileProgress]]) -> bool:
+def _is_copy(stat: FileStat, origin: FileProgress | None, vanished: Sequence[FileProgress], comparer: Comparer) -> bool:
+    """Whether a written file begins like a read one that has just vanished, as after a swap of two folders.
+
+    If it continues that one, it repeats records only if another one has vanished too.
+    """
+    if not vanished or (whole := comparer.walk_whole(stat)) is None:
+        return False
+    if origin is not None:
+        return whole.to.ordinal > origin.to.ordinal and not origin.has_more
+    return any(min(whole.to.ordinal, file.to.ordinal) >= TELLING and agrees(whole, file) for file in vanished)
+
+
+def _names_any(note: OverwriteNote, read: Iterable[FileProgress]) -> bool:
+    by_head: dict[str, list[FileProgress]] = {}
+    for file in read:
+        by_head.setdefault(file.head, []).append(file)
     return note.is_cut or any(
         samples_agree(samples, file.to.to_samples())
         for head, samples in note.list_replaced()

@@ -371,7 +371,7 @@ class _Lister:
 
     def _watch(self, folder: str) -> None:
         """A part of a table is read. The path of a write may be the table, or any `k=v` folder on the way."""
-        table = _strip_partitions(folder)
+        table = strip_partitions(folder)
         self.marks.setdefault(table, None)
         while folder != table and folder not in self._watched:
             self._watched.add(folder)
@@ -381,7 +381,7 @@ class _Lister:
 
     def _summaries_above(self, folder: str) -> tuple[str, ...]:
         """The folder of the table that a `k=v` folder is a part of."""
-        table = _strip_partitions(folder)
+        table = strip_partitions(folder)
         return () if table == folder else (full_path(self.fs, table),)
 
     def _folder(
@@ -469,7 +469,7 @@ class _Lister:
         return ListedFile(path, entry.version, partition, sidecar is not None, None, None, sidecar or "", summaries)
 
 
-def _strip_partitions(folder: str) -> str:
+def strip_partitions(folder: str) -> str:
     return re.sub(r"(/[^/]*=[^/]*)+$", "", folder)
 
 

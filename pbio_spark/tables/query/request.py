@@ -49,7 +49,8 @@ def options_to_request(
     pushdown = options_to_pushdown(options, schema, pushdown)
     selection = _options_to_selection(options, schema, folders, metadata_type, is_projection)
     names_leaves = options.columns and not any(list_parts(field.type) for field in schema)
-    is_inferred = not (is_projection or names_leaves) and "latest" in (options.reader_format or ["latest"])
+    follows_formats = not options.reader_format or "latest" in options.reader_format
+    is_inferred = follows_formats and not (is_projection or names_leaves)
     is_tail_error = not tolerates_tail(options)
     return ReadRequest(
         selection=replace(selection, is_inferred=is_inferred),

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from itertools import takewhile
 from typing import Self
 
 import numpy as np
@@ -17,7 +16,7 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.values.python_rows import check_years
 from pbio_spark.storage.locations import full_path, locate
 from pbio_spark.tables.files.folder_types import name_to_types, types_to_note
-from pbio_spark.tables.files.listing import NULL_PARTITION, ListedFile, unescape_name
+from pbio_spark.tables.files.listing import NULL_PARTITION, ListedFile, strip_partitions, unescape_name
 from pbio_spark.tables.files.partitions import partition_schema, partition_value
 
 _ESCAPED = {*map(chr, range(32)), *"\"#%'*/:=?\\\x7f{[]^"}
@@ -57,15 +56,7 @@ class FolderColumns:
 
         A path that is a partition itself keeps the types that its files note for the folders above them.
         """
-        names = full_path(*locate(path)).rstrip("/").split("/")
-        depth = sum(1 for _ in takewhile(lambda name: "=" in name, reversed(names)))
-        outer: tuple[pa.DataType | None, ...] = ()
-        for file in files if depth else ():
-            types, inner = name_to_types(file.path), file.path.count("/") - len(names)
-            if outer := types[: max(len(types) - inner, 0)]:
-                break
-        kept = (*(None,) * depth, *outer)[-depth:] if depth else ()
-        return types_to_note((*kept, *(column.type for column in self.columns)))
+        return types_to_note((*_find_outer_types(path, files), *(column.type for column in self.columns)))
 
     def with_spellings(self, files: Iterable[str]) -> Self:
         """The same columns, whose rows go to the folders of some files if these have their values."""
@@ -190,3 +181,16 @@ def _escape(text: str) -> str:
 
 def _refusal(name: str, reason: str, hint: str) -> PbioError:
     return PbioError("PBIO_BAD_OPTION", f"option 'partitionColumns' cannot be {name!r}: {reason}", hint=hint or None)
+
+
+def _find_outer_types(path: str, files: Sequence[ListedFile]) -> tuple[pa.DataType | None, ...]:
+    """The types of the `k=v` folders with which a path ends, as the first of its files notes them that has any."""
+    root = full_path(*locate(path)).rstrip("/")
+    if not (depth := root.removeprefix(strip_partitions(root)).count("/")):
+        return ()
+    unknown = (None,) * depth
+    for file in files:
+        types, inner = name_to_types(file.path), file.path.count("/") - root.count("/") - 1
+        if len(types) > inner:
+            return (*unknown, *types[: len(types) - inner])[-depth:]
+    return unknown

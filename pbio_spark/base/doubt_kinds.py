@@ -220,8 +220,7 @@ class DoubtKind(Enum):
     EVENTS_MISSED = DoubtRow(
         DoubtSubject.CHANNELS,
         "PBIO_EVENTS_GONE",
-        "A reader misses events, as when code traps on them, its subscriber has expired, or a live source breaks the "
-        "protocol.",
+        "A reader of a durable channel misses events, as when code traps on them or its subscriber has expired.",
         "Accept the loss with `fail_on_loss=False`, in Spark `failOnDataLoss=false`.",
     )
     START_BEFORE_MODULATOR = DoubtRow(

@@ -225,7 +225,7 @@ class Data:
             changed.
         states_file: the file that has the states, if they are long; `states` is then empty when the commit is read.
         writes: the shared blocks that modulators have assigned to.
-        lost: derived channels, with how many events their code could not read in its version; release 1.1.0 ignores it.
+        lost: derived channels, with how many events they lack, apart from refusals and traps of their own code.
         doubted: derived channels whose code has got events by a doubtful step, with the doubt's code and reason.
     """
 

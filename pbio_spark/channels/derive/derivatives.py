@@ -27,6 +27,7 @@ class Derivatives:
         made: how many events were seen and made.
         traps: the reason of the first trap of a program.
         lost: how many events the version that its code sees cannot hold.
+        skipped: on how many events its code has not run, since it is refused or suspended.
         doubted: the doubt about a stored step by which events have reached its code.
         states: by channel and producer, the states after deriving in order.
         basis: the states before, on which the result depends.
@@ -40,6 +41,7 @@ class Derivatives:
     made: dict[int, Made] = field(default_factory=dict)
     traps: dict[int, str] = field(default_factory=dict)
     lost: Counter[int] = field(default_factory=Counter)
+    skipped: Counter[int] = field(default_factory=Counter)
     doubted: dict[int, Doubt] = field(default_factory=dict)
     states: list[tuple[int, str, Held]] = field(default_factory=list)
     basis: list[tuple[int, str, Held]] = field(default_factory=list)
@@ -83,8 +85,9 @@ class Derivatives:
     def refuse(self, child: ChannelInfo, error: Exception, events: Iterable[Prepared]) -> None:
         """Note why nothing was derived from some events."""
         self.refused[child.id] = str(error) or repr(error)
+        self.skipped[child.id] += (count := sum(one.groups.events for one in events))
         if isinstance(error, PbioError) and error.code == "PBIO_REJECTED":
-            self.lost[child.id] += sum(one.groups.events for one in events)
+            self.lost[child.id] += count
 
     def add(self, other: Derivatives) -> None:
         """Add what was derived from later events."""
@@ -92,6 +95,7 @@ class Derivatives:
         self.refused |= other.refused
         self.traps |= other.traps
         self.lost += other.lost
+        self.skipped += other.skipped
         self.doubted |= other.doubted
         self.states += other.states
         self.writes |= other.writes
@@ -111,10 +115,15 @@ class Derivatives:
         )
         return replace(data, source=source, made=tuple(self.made.values()), states=tuple(self.states))
 
+    def count_missed(self) -> Counter[int]:
+        """By channel, the events on which its code has trapped, or has not run."""
+        return self.skipped + Counter({channel: one.trapped for channel, one in self.made.items()})
+
     def _list_lost(self, state: State) -> Counter[int]:
-        """What a channel has lost, those below it lack too."""
-        lost = +self.lost
-        for channel, count in list(lost.items()):
+        """The losses that no report of the commit shows. What a channel has missed, those below it lack too."""
+        suspended = Counter({channel: count for channel, count in self.skipped.items() if channel not in self.refused})
+        lost = self.lost + suspended
+        for channel, count in self.count_missed().items():
             lost.update({below: count for below, _ in state.descendants([channel])})
         return lost
 

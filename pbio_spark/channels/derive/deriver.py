@@ -91,7 +91,10 @@ class Deriver:
             for channel in sorted(parents.intersection(one.groups.rows["channel"].tolist())):
                 parent = state.channels[channel]
                 own = one.of_channels([channel])
-                children = [child for child in self.children(channel, state) if not child.is_ordered]
+                running = self.children(channel, state)
+                suspended = {child.id for child in state.made_of(channel)} - {child.id for child in running}
+                made.skipped.update(dict.fromkeys(suspended, own.groups.events))
+                children = [child for child in running if not child.is_ordered]
                 for child, alike in self._alike(own, parent, children, shared, made, copied):
                     made.report(child, [own], alike.made, alike.tally, alike.doubt)
                     if alike.tally.trapped:
@@ -136,11 +139,12 @@ class Deriver:
             shared[key].channels.append(child)
             found.append((child, shared[key]))
         self._run(new, events)
-        failed = {id(one): one.error for one, _ in new if one.error}
-        made.refused |= {child.id: failed[id(one)] for child, one in found if id(one) in failed}
-        for key in [key for key, one in shared.items() if id(one) in failed]:
+        for child, one in found:
+            if one.error is not None:
+                made.refuse(child, one.error, [events])
+        for key in [key for key, one in shared.items() if one.error is not None]:
             del shared[key]
-        return [(child, one) for child, one in found if id(one) not in failed]
+        return [(child, one) for child, one in found if one.error is None]
 
     def _run(self, new: Sequence[tuple[_Shared, StageStep]], events: Prepared) -> None:
         """Derive the events of channels, once for all that are derived alike; filters run in one pass."""
@@ -159,7 +163,7 @@ class Deriver:
             try:
                 one.made = run_step(step, events, child, None, one.tally, self.format_of(child), located)
             except Exception as error:  # a subscriber's code never fails the publisher
-                one.error = str(error) or repr(error)
+                one.error = error
 
     def children(self, channel: int, state: State) -> list[ChannelInfo]:
         """The channels that this source derives from one."""
@@ -308,7 +312,7 @@ class _Shared:
     channels: list[ChannelInfo] = field(default_factory=list)
     made: list[Prepared] = field(default_factory=list)
     tally: Tally = field(default_factory=Tally)
-    error: str = ""
+    error: Exception | None = None
 
     @property
     def values(self) -> Mapping[str, Any]:

@@ -1,4 +1,4 @@
-"""Events that code cannot get, since its version does not hold their values: unlike its own traps, they are a gap."""
+"""Events that code cannot get, since its version does not hold their values."""
 
 from __future__ import annotations
 
@@ -18,9 +18,10 @@ from pbio_spark.formats.store import FormatStore
 from pbio_spark.versioning.lineage import load_versions
 
 LOST = "lost"
-"""The status by which a live source tells of such events."""
+"""The status by which a live source tells why events of a derived channel are missing."""
 
-LOSS = "the code at their source has a version that cannot hold them"
+LOSS = "at their source, its code is suspended or has a version that cannot hold them, or code above it has failed"
+"""What the commit of a durable channel means by lost events."""
 
 
 def count_unreadable(stage: Stage, batches: Iterable[Prepared], store: FormatStore) -> int:

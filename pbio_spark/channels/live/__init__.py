@@ -11,6 +11,7 @@
     source        `LiveSource`: encoded events -> messages
     lane          a handle's events -> their encoding, and their channel's flow
     deriving      the events of a channel -> those of the channels derived from it
+    code_losses   the events on which that code has trapped, or has not run
     flows         where the events of each channel go
     sending       one submission on its way
     backlog       events that wait at their source for `dequeue`

@@ -47,8 +47,12 @@ class PendingAnswers:
             if awaited[1] == process:
                 self.settle(awaited, is_done)
 
-    def collect(self, awaited: list[Awaited], seconds: float) -> set[str]:
-        """Wait for answers; returns the processes that have given none in time, or a negative one."""
+    def collect(self, awaited: list[Awaited], seconds: float, follows_grants: bool = False) -> set[str]:
+        """Wait for answers; returns the processes that have given none in time, or a negative one.
+
+        Args:
+            follows_grants: whether the time begins again at each grant of a process that has yet to answer.
+        """
         left = awaited.copy()
 
         def is_over() -> bool:
@@ -62,6 +66,8 @@ class PendingAnswers:
                 for ticket, process in left:
                     if not self._peers.may_answer(process):
                         self.settle((ticket, process), False)
+                    elif follows_grants and (link := self._peers.link(process)) is not None:
+                        end = max(end, link.granted + seconds)
             return {process for ticket, process in awaited if not self._answers[ticket, process]}
         finally:
             for key in awaited:

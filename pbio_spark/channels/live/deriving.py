@@ -16,6 +16,7 @@ from typing import Any, TypeAlias
 
 import numpy as np
 
+from ecode.support.escaping import valid_text
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import lifetime, times
 from pbio_spark.channels.commits.commit import Data
@@ -24,12 +25,13 @@ from pbio_spark.channels.datafiles.prepared import Prepared, items_to_prepared
 from pbio_spark.channels.derive.check import check_derivation
 from pbio_spark.channels.derive.control import making
 from pbio_spark.channels.derive.derivatives import Derivatives
-from pbio_spark.channels.derive.losses import LOSS, LOST
+from pbio_spark.channels.derive.losses import LOST
 from pbio_spark.channels.derive.ordered import Arrived, dequeue_in_order, derive_in_order
 from pbio_spark.channels.derive.services import ServiceCalls
 from pbio_spark.channels.derive.single import Fork, plan_fork
 from pbio_spark.channels.derive.timer import Period, PeriodTimer
 from pbio_spark.channels.live.backlog import MOST_BYTES, SourceBacklog
+from pbio_spark.channels.live.code_losses import CodeLoss, list_losses
 from pbio_spark.channels.live.flows import ChannelFlow, Flows
 from pbio_spark.channels.live.inlet import Inlet
 from pbio_spark.channels.live.messages import LARGEST_EVENT, MESSAGE_BYTES, Events, Refusal, prepared_to_messages
@@ -43,7 +45,7 @@ from pbio_spark.formats import Format
 
 log = logging.getLogger("pbio_spark.channels")
 
-_LIVE_LOSS = f"{LOSS}, or the log of that source has a doubt about a step"
+_TOO_LARGE = f"the code has made an event of over {LARGEST_EVENT >> 20} MiB"
 
 _LOOK = 0.05
 """Seconds between two looks at whether a subscriber of this process has made room for a backlog."""
@@ -181,35 +183,35 @@ class LiveDeriver:
     def _send_made(self, flow: ChannelFlow, made: Derivatives, sending: Sending) -> None:
         state, deriver, now = flow.state, self._deriver, times.now()
         assert state is not None
-        messages: list[Events] = []
-        for one in made.events:
-            try:
-                messages += prepared_to_messages(one, now)
-            except PbioError as error:
-                made.refused |= dict.fromkeys(one.groups.rows["channel"].tolist(), str(error))
         versions = {number: info.version for number, info in state.channels.items()}
-        self._flows.derived.add(data := made.to_data(state, deriver.source.name), versions, now)
+        self._flows.derived.add(made.to_data(state, deriver.source.name), versions, now)
         self._timer.set(made.due)
         sending.has_written |= bool(made.writes)
         for channel, waiting in made.waiting.items():
             self._backlogs.setdefault(channel, (state.channels[flow.channel], SourceBacklog()))[1].add(waiting)
         self._tell_refusals(flow, state)
-        for channel, count in data.lost:
-            self._skip(channel, count, sending)
-        for message in messages:
+        for loss in list_losses(made, state, deriver.source.name):
+            self._skip(loss, sending)
+        for message in (message for one in made.events for message in prepared_to_messages(one, now)):
+            if len(message.items) > LARGEST_EVENT:
+                self._skip(CodeLoss(message.channel, 1, _TOO_LARGE), sending)
+                continue
             route = self._flows.outlet.route(message.channel)
             with route.lock:
                 sending.send(route, message)
 
-    def _skip(self, channel: int, count: int, sending: Sending) -> None:
-        """Leave out the numbers of events that code could not get, so that subscribers see a gap."""
-        route, inlet = self._flows.outlet.route(channel), self._flows.node.parts.get("sink")
-        self._flows.outlet.refuse(loss := Refusal(channel, self._deriver.source.name, LOST, _LIVE_LOSS))
+    def _skip(self, loss: CodeLoss, sending: Sending) -> None:
+        """Leave out the numbers of lost events, so that subscribers see a gap."""
+        outlet, node = self._flows.outlet, self._flows.node
+        route, inlet = outlet.route(loss.channel), node.parts.get("sink")
+        excuse = Refusal(
+            loss.channel, self._deriver.source.name, LOST, valid_text(loss.reason.partition("\n")[0])[:2000]
+        )
         with route.lock:
-            route.position = route.count[0] = route.count[0] + count
+            outlet.skip(route, loss.size, excuse)
             if type(inlet) is Inlet:
-                inlet.receive(self._flows.node.id, loss)
-                sending.local += inlet.deliver(self._flows.node.id, Events(channel, route.position))
+                inlet.receive(node.id, excuse)
+                sending.local += inlet.deliver(node.id, Events(loss.channel, route.position))
 
     def adopt(self, flow: ChannelFlow, sending: Sending) -> None:
         """Go on with a flow. Events that wait for code that it lacks first leave through that code."""

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.channels.live.node import LiveNode
+from pbio_spark.channels.presence.subscribers import ANONYMOUS
 from pbio_spark.channels.subscribe.consumer import Consumer
 from pbio_spark.wire.resync import numbered
 
@@ -39,9 +39,8 @@ class GapReporter:
         lost, gaps: as `LiveSubscription` has them.
     """
 
-    def __init__(self, consumer: Consumer, node: LiveNode, on_gap: Callable[[Gap], object] | None) -> None:
+    def __init__(self, consumer: Consumer, on_gap: Callable[[Gap], object] | None) -> None:
         self._consumer = consumer
-        self._node = node
         self._on_gap = on_gap
         self.lost = 0
         self.gaps = deque[Gap](maxlen=_GAPS_KEPT)
@@ -59,11 +58,9 @@ class GapReporter:
         if self._on_gap is not None:
             return
         size = "any later events" if gap.size is None else numbered(gap.size, "event")
-        message = f"channel {self._consumer.channel.name}: lost {size} of process {gap.source[:40]!r}: {gap.reason}"
-        if self._consumer.options.fail_on_loss and may_raise and not self._node.peers.is_expelled(gap.source):
+        name = self._consumer.channel.name.partition(ANONYMOUS)[0]
+        message = f"channel {name}: lost {size} of process {gap.source[:40]!r}: {gap.reason}"
+        if self._consumer.options.fail_on_loss and may_raise:
             hint = "reading again continues after the gap; with on_gap= or fail_on_loss=False it is no error"
             raise PbioError("PBIO_EVENTS_GONE", message, file=self._consumer.folder.root, hint=hint)
-        if may_raise:
-            self._consumer.options.loss_policy.report(message)
-        else:
-            log.warning("%s", message, extra={"code": "PBIO_EVENTS_GONE"})
+        log.warning("%s", message, extra={"code": "PBIO_EVENTS_GONE"})

@@ -82,7 +82,6 @@ class Peers:
         self.known: dict[str, LivePeer] = {}
         self.shunned: dict[str, None] = {}
         self.has_rivals = threading.Event()
-        self._expelled = deque[str](maxlen=_MOST_REMEMBERED)
         self._warned = deque[str](maxlen=_MOST_REMEMBERED)
         self._now = self._ticked = time.monotonic()
 
@@ -133,10 +132,6 @@ class Peers:
         """Whether a peer cannot be reached, and has been seen to run all the same."""
         peer = self.known.get(process)
         return peer is not None and peer.liveness.state is PeerState.UNREACHABLE and peer.renewals > 0
-
-    def is_expelled(self, process: str) -> bool:
-        """Whether a process has lately lost its link, which must cost no subscriber an error."""
-        return process in self._expelled
 
     # Dialling
 
@@ -211,7 +206,7 @@ class Peers:
     def hear(self, process: str, *, is_answer: bool) -> None:
         """Note a message other than events."""
         if (peer := self._find(process, has_spoken=True)) is not None:
-            peer.has_spoken = True
+            peer.has_spoken, peer.link.heard = True, time.monotonic()
             peer.has_answered |= is_answer
             if peer.liveness.state is not PeerState.UP:  # otherwise the next tick is soon enough
                 peer.liveness.hasten_heartbeat()
@@ -306,7 +301,6 @@ class Peers:
     def expel(self, process: str, reason: str) -> None:
         """Take nothing more from a process, and tell it why."""
         if process not in self.shunned and process != self._directory.id:
-            self._expelled.append(process)
             log.warning("%s: the link of process %r is ended: %s", self._root, process[:40], valid_text(reason))
             self.tell(process, Bye(0, reason[:1000]))
             self.dismiss(process, reason)

@@ -12,7 +12,7 @@ from pbio_spark.base.quantities import Duration, Size, to_bytes, to_seconds
 from pbio_spark.channels.live.feed import SocketFeed, no_past_to_error
 from pbio_spark.channels.live.gaps import Gap
 from pbio_spark.channels.live.inlet import Receipt
-from pbio_spark.channels.live.messages import LONGEST_WAIT, Events, Refusal
+from pbio_spark.channels.live.messages import LONGEST_WAIT, Events
 from pbio_spark.channels.live.queue import Arrival, LiveOptions
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.presence.subscribers import new_anonymous
@@ -65,12 +65,17 @@ class LiveSubscription(EagerSubscription):
 
     @property
     def max_wait(self) -> float:
-        """How many seconds a full queue holds a source back."""
+        """How many seconds a full queue holds sources back while the subscriber takes no event."""
         return self._feed.queue.flow.max_wait
 
     @max_wait.setter
     def max_wait(self, max_wait: float) -> None:
         self._feed.queue.flow.max_wait = max_wait
+
+    def close(self) -> None:
+        """End the subscription. Raises for events that the handlers have missed in a `submit`, unless `run` has."""
+        super().close()
+        self._feed.raise_loss()
 
     # For `Recording`, which stores messages without decoding them; the feed and its queue document these.
 
@@ -83,6 +88,9 @@ class LiveSubscription(EagerSubscription):
 
     def expel(self, arrival: Arrival, error: PbioError) -> None:
         self._feed.queue.expel(arrival, error)
+
+    def report(self, gap: Gap) -> None:
+        self._feed.queue.report(gap)
 
     def abandon(self) -> None:
         self._feed.abandon()
@@ -102,12 +110,6 @@ class LiveSubscription(EagerSubscription):
 
     def lose(self, source: str, reason: str) -> None:
         self._feed.queue.lose(source, reason)
-
-    def refused(self, refusal: Refusal) -> None:
-        self._feed.queue.refused(refusal)
-
-    def report(self, gap: Gap) -> None:
-        self._feed.queue.report(gap)
 
     def call_handlers(self) -> None:
         self._feed.call_handlers()

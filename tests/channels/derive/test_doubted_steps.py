@@ -104,7 +104,7 @@ def test_a_live_source_decides_for_its_subscribers(tmp_path, strict):
     with large.subscribe() as subscription:
         space.evolve_channel("sales", SHIPPED).submit(SALES[1])
         if strict is None:
-            with pytest.raises(pbio.PbioError, match=r"PBIO_EVENTS_GONE(?s:.*)doubt"):
+            with pytest.raises(pbio.PbioError, match=r"PBIO_EVENTS_GONE.*in the stored step from sale@2"):
                 list(subscription.events(timeout=0))
         else:
             assert [event.values for event in subscription.events(timeout=0)] == [{"till": 2}]

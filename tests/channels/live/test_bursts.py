@@ -193,7 +193,7 @@ def test_a_slow_subscriber_holds_its_source_back_although_a_run_takes_longer_tha
 
 def test_the_room_of_a_run_goes_to_all_sources_in_turn():
     flow = FlowControl(1000, 5)
-    flow.debts = dict.fromkeys("abc", 100 * messages.OVERHEAD)
+    flow.size, flow.debts = 1000 + 270 * messages.OVERHEAD, dict.fromkeys("abc", 100 * messages.OVERHEAD)
     flow.pass_on(30 * messages.OVERHEAD, is_of_run=True)
     assert flow.debts == dict.fromkeys("abc", 90 * messages.OVERHEAD)
 

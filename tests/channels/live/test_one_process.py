@@ -83,8 +83,10 @@ def test_modulators_run_at_the_source_and_follow_changes_at_once(space, live, is
 
     seen, other = [], again(space).channel("live")
     bound = Modulator(filter="{ return 12 / input.n < param.most; }", parameters={"most": 5})
-    mine = other.subscribe(seen.append, modulator=bound, demodulator=lambda event: event.values["n"])
-    with other.subscribe(modulator=bound) as equal:
+    mine = other.subscribe(
+        seen.append, modulator=bound, demodulator=lambda event: event.values["n"], fail_on_loss=False
+    )
+    with other.subscribe(modulator=bound, fail_on_loss=False) as equal:
         submit(1, 0, 3)
         mine.set_parameters({"most": 20})
         submit(1, 2)
@@ -136,10 +138,12 @@ def test_a_subscriber_hears_of_refused_and_suspended_code(live, caplog):
     live.submit(sample(1))
     assert "does not grant the service 'clock'" in next(iter(refused.refusals.values()))
     refused.close()
-    with live.subscribe(modulator=Modulator(filter="{ return 1 / input.n; }", max_traps=3)) as trapping:
+    with live.subscribe(
+        modulator=Modulator(filter="{ return 1 / input.n; }", max_traps=3), fail_on_loss=False
+    ) as trapping:
         for n in (0, 0, 1, 0, 0, 1, 0, 0, 0, 1):
             live.submit(sample(n))
-        assert numbers(trapping.events()) == [1, 1]
+        assert (numbers(trapping.events()), [gap.size for gap in trapping.gaps]) == ([1, 1], [2, 2, 4])
         assert next(iter(trapping.refusals.values())).startswith("suspended: 3 events in a row")
     assert "has refused this reader's code on live" in caplog.text
 

@@ -55,7 +55,7 @@ def play(space, seed, caplog, names):
         channels = [
             space.derive_channel(name, parent, **code) for name, (parent, code) in CODES.items() if name in names
         ]
-        subscriptions = [stack.enter_context(channel.subscribe()) for channel in channels]
+        subscriptions = [stack.enter_context(channel.subscribe(fail_on_loss=False)) for channel in channels]
         root.submit(sample(4))
         for _ in range(150):
             rows = [sample(chance.randrange(9), chance.choice([1, 1, 2, 700])) for _ in range(3)]
@@ -80,7 +80,8 @@ def play(space, seed, caplog, names):
             for own in subscriptions
         ]
         assert all(events)
-        return events, [own.refusals for own in subscriptions], sorted(caplog.messages)
+        told = (message for message in caplog.messages if " of process " not in message)
+        return events, [(own.refusals, own.lost) for own in subscriptions], sorted(told)
 
 
 @pytest.mark.more
@@ -139,7 +140,7 @@ def test_a_sampled_service_is_asked_for_each_event(space, live):
 
 def test_a_state_may_not_outgrow_what_its_source_allows(space, live):
     channel = ChannelSpace.open(space.root, source=Source("small", max_state=100)).channel("live")
-    with live.subscribe(modulator=Modulator(filter=CHANGED)) as mine:
+    with live.subscribe(modulator=Modulator(filter=CHANGED), fail_on_loss=False) as mine:
         for size in (1, 200):
             channel.submit(sample(size, size))
         assert numbers(mine.events()) == [1]

@@ -108,7 +108,7 @@ def test_a_concentrator_stores_each_accepted_event_once(space):
 
 def test_a_recording_stores_each_event_that_a_live_submit_has_accepted_once(space):
     channel = space.create_channel("counts", COUNT, live=True)
-    with space.record(channel, "kept"):
+    with space.record(channel, "kept", fail_on_loss=False):  # the event of an interrupted call may be a gap
         ledger = submit_at_each_point(channel, 1)
     ledger.check(values(space.channel("kept")))
 

@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import threading
-from itertools import groupby
+from collections.abc import Sequence
+from itertools import combinations, groupby
 from typing import TYPE_CHECKING, Self
 
 import numpy as np
 
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.quantities import Duration, Size
 from pbio_spark.channels import lifetime
 from pbio_spark.channels.batcher import Batcher
 from pbio_spark.channels.datafiles.prepared import Prepared, items_to_prepared
 from pbio_spark.channels.live.deliveries import MALFORMED
+from pbio_spark.channels.live.gaps import Gap
 from pbio_spark.channels.live.inlet import Receipt
 from pbio_spark.channels.live.messages import OVERHEAD, Events
 from pbio_spark.channels.live.queue import Arrival
@@ -24,7 +27,8 @@ from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.publisher import Publisher
 from pbio_spark.channels.subscribe.options import seconds_of
 from pbio_spark.formats import Format
-from pbio_spark.formats.store import stored_format
+from pbio_spark.formats.history import with_history
+from pbio_spark.formats.store import FormatStore, stored_format
 from pbio_spark.versioning.lineage import load_versions
 
 if TYPE_CHECKING:
@@ -34,6 +38,11 @@ LINGER = 0.5
 """For how many seconds events are collected for one commit, unless a source waits for them."""
 _CAPACITY = 16 << 20
 _IDLE = 0.1
+_OF_VALUES = frozenset(
+    f"PBIO_{word}"
+    for word in ("BAD_STRING", "RECORD_EXPANDS", "RECORD_TOO_LARGE", "TRAP", "UNEXPECTED_NULL", "VALUE_BEYOND_TYPE")
+)
+"""The errors that concern one event, and not its format or the space."""
 
 
 class Recording:
@@ -48,8 +57,14 @@ class Recording:
     """
 
     def __init__(
-        self, subscription: LiveSubscription, publisher: Publisher, durable: ChannelInfo, admission: Admission
+        self,
+        subscription: LiveSubscription,
+        publisher: Publisher,
+        durable: ChannelInfo,
+        admission: Admission,
+        fail_on_loss: bool = True,
     ) -> None:
+        self._fail_on_loss = fail_on_loss
         self.events, self.subscription = 0, subscription
         self._publisher, self._durable, self._admission = publisher, durable, admission
         self._batcher: Batcher[Arrival] = Batcher(self._commit, linger=LINGER, capacity=_CAPACITY)
@@ -69,9 +84,16 @@ class Recording:
             raise self._failure
 
     def close(self) -> None:
-        """Store all that has been submitted until now, or count it as lost, and end. Raises as `wait` does."""
+        """Store all that has been submitted until now, or count it as lost, and end.
+
+        Raises as `wait` does; PBIO_EVENTS_GONE if the recording has gaps, unless `fail_on_loss` is false.
+        """
         self._is_ending = True
         self.wait()
+        if self._fail_on_loss and (gaps := self.subscription.gaps):
+            reason = f"the recording has gaps; the last, of process {gaps[-1].source[:40]!r}: {gaps[-1].reason}"
+            hint = Remedies("all other events are stored", Remedy("with {fail_on_loss}=False it is no error"))
+            raise PbioError("PBIO_EVENTS_GONE", reason, file=self._publisher.folder.root, hint=hint)
 
     def __enter__(self) -> Self:
         return self
@@ -111,10 +133,10 @@ class Recording:
         sound: list[Arrival] = []
         events: list[Prepared] = []
         for _, together in groupby(arrivals, _kind):
-            run = list(together)
+            run, bad = list(together), dict[int, PbioError]()
             try:
-                events.append(self._prepared([one.events for one in run if one.events is not None]))
-                sound += run
+                events += self._keep_good([one.events for one in run if one.events is not None], bad)
+                sound += (one for one in run if not (bad and self._report_bad(one, bad)))
             except PbioError as error:
                 if error.code not in MALFORMED:
                     raise
@@ -125,6 +147,32 @@ class Recording:
             self._unsigned.discard(receipt)
             receipt.sign()
 
+    def _keep_good(self, run: list[Events], bad: dict[int, PbioError]) -> list[Prepared]:
+        """The events that the durable channel takes; `bad` gets the errors of the others, by their numbers."""
+        try:
+            return [self._prepared(run)]
+        except PbioError as error:
+            if error.code not in _OF_VALUES:
+                raise
+            singles = [single for events in run for single in events.to_singles()]
+            if len(singles) == 1:
+                bad[singles[0].number] = error
+                return []
+        half = len(singles) // 2
+        return self._keep_good(singles[:half], bad) + self._keep_good(singles[half:], bad)
+
+    def _report_bad(self, arrival: Arrival, bad: dict[int, PbioError]) -> bool:
+        """Report a gap for each bad event of a message; returns whether it has any."""
+        assert arrival.events is not None
+        numbers = range(arrival.events.number, arrival.events.number + arrival.events.count)
+        errors = [bad[number] for number in numbers if number in bad]
+        for error in errors:
+            self.subscription.report(Gap(arrival.source, 1, error.reason))
+        if errors and arrival.receipt is not None:
+            self._unsigned.discard(arrival.receipt)
+            arrival.receipt.sign(False)
+        return bool(errors)
+
     def _follow_versions(self, form: Format) -> None:
         """Evolve the durable channel like the live one, if only their history says what events of a format mean."""
         space = self.subscription._space
@@ -132,7 +180,8 @@ class Recording:
         if live is not None and durable.format in live.lineage and (later := live.as_of(durable.format).later):
             versions = load_versions((durable.format, *later), space.formats)
             is_linked = load_versions(durable.types, space.formats).find_relative(form)
-            if not (is_linked or versions.only_adds(versions.formats[0], versions.formats[-1])):
+            is_known = is_linked or versions.only_adds(versions.formats[0], versions.formats[-1])
+            if not is_known or _has_correction(versions.formats, space.formats):
                 for version in versions.formats[1:]:
                     durable = space.evolve_channel(durable, version).info
         is_skipped = live is not None and form.id.hex() in live.skipped and durable.derivation is None
@@ -161,7 +210,7 @@ class Recording:
         return made
 
 
-def record(live: Channel, durable: AnyChannel, capacity: Size) -> Recording:
+def record(live: Channel, durable: AnyChannel, capacity: Size, fail_on_loss: bool) -> Recording:
     """`ChannelSpace.record`."""
     space = live.space
     if not live.is_live:
@@ -177,7 +226,15 @@ def record(live: Channel, durable: AnyChannel, capacity: Size) -> Recording:
     admission.plans(info, [live.format])  # compiled before events wait
     subscription = live.subscribe(capacity=capacity, fail_on_loss=False)
     assert isinstance(subscription, LiveSubscription)
-    return Recording(subscription, space.publisher, info, admission)
+    return Recording(subscription, space.publisher, info, admission, fail_on_loss)
+
+
+def _has_correction(versions: Sequence[Format], store: FormatStore) -> bool:
+    """Whether a version replaces the step of an earlier one: it has the same type, and does not build on it."""
+    return any(
+        earlier.record == later.record and earlier not in with_history(later, store.get).history
+        for earlier, later in combinations(versions, 2)
+    )
 
 
 def _kind(arrival: Arrival) -> tuple[object, ...]:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable
+from contextlib import ExitStack
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import duration, printable, takes
 from pbio_spark.cli.space.concentrate import until_signal
 from pbio_spark.cli.space.derive import Root
@@ -64,12 +64,15 @@ def record(
     from pbio_spark.channels import ChannelSpace
 
     space = ChannelSpace.open(root, tcp=said.tcp())
-    with until_signal(math.inf if seconds is None else seconds) as reports, space.record(live, durable) as recording:
+    with until_signal(math.inf if seconds is None else seconds) as reports, ExitStack() as ending:
+        recording = space.record(live, durable)
 
         def show() -> None:
             lost = recording.subscription.lost
             print(f"{printable(durable)}: events stored: {recording.events}, lost: {lost}", flush=True)
 
+        ending.callback(show)  # also if closing fails for a gap
+        ending.enter_context(recording)
         print(f"{printable(durable)}: recording {printable(live)}", flush=True)
         shown = 0
         for is_due in reports:
@@ -77,10 +80,6 @@ def record(
             if is_due and recording.events != shown:
                 shown = recording.events
                 show()
-    show()
-    if gaps := recording.subscription.gaps:
-        reason = f"the recording has gaps; the last, of process {gaps[-1].source[:40]!r}: {gaps[-1].reason}"
-        raise PbioError("PBIO_EVENTS_GONE", reason, file=space.root, hint="all other events are stored")
 
 
 def key(path: Annotated[str, typer.Argument(metavar="NAME", help="The path of the keys, without a suffix.")]) -> None:

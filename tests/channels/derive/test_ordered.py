@@ -77,7 +77,7 @@ def test_the_events_of_many_producers_go_through_a_filter_in_one_call(space: Cha
             sent[who] += len(events)
         space.publish(submissions)
     check(space)
-    assert len(surviving(space.channel("fewer"))) > 50
+    assert len(surviving(space.channel("fewer"), "n")) > 50
     assert len(calls.space.derivations()) == 2
     assert all(report.trapped > 20 for report in space.derivations() if report.channel == "some")
     assert list(problems(again(space))) == []
@@ -127,7 +127,7 @@ def test_the_events_of_many_producers_go_through_a_transform_in_one_call(
         space.publish(submissions)
     assert together >= 4
     check(space)
-    assert len(surviving(space.channel("few"))) > 50
+    assert len(surviving(space.channel("few"), "n")) > 50
     assert all(report.trapped > 20 for report in space.derivations() if report.channel == "made")
     assert list(problems(again(space))) == []
 

@@ -225,7 +225,8 @@ class Data:
             changed.
         states_file: the file that has the states, if they are long; `states` is then empty when the commit is read.
         writes: the shared blocks that modulators have assigned to.
-        lost: derived channels, with how many events they lack, apart from refusals and traps of their own code.
+        lost: derived channels, with how many events their code could not read in its version; release 1.1.0 ignores it.
+        missed: derived channels, with how many events they lack since their code is suspended, or code above fails.
         doubted: derived channels whose code has got events by a doubtful step, with the doubt's code and reason.
     """
 
@@ -244,6 +245,13 @@ class Data:
     writes: tuple[Change, ...] = ()
     lost: tuple[tuple[Number, Number], ...] = ()
     doubted: tuple[tuple[Number, str, str], ...] = ()
+    missed: tuple[tuple[Number, Number], ...] = ()
+
+    @property
+    def incomplete(self) -> set[int]:
+        """The derived channels that lack events of the commit, or may."""
+        named = {channel for channel, *_ in (*self.lost, *self.missed, *self.refused, *self.doubted)}
+        return named.union(made.channel for made in self.made if made.trapped)
 
 
 @dataclass(frozen=True, slots=True)

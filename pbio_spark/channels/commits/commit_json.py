@@ -139,6 +139,7 @@ def _data_to_json(data: Data) -> Object:
         "refused": data.refused,
         "lost": data.lost,
         "doubted": data.doubted,
+        "missed": data.missed,
         "suspended": data.suspended,
         "made": [_made_to_json(one) for one in data.made],
         "states": None if data.states_file else states_to_json(data.states),

@@ -110,6 +110,7 @@ class Derivatives:
         )
         data = Data(state.control, (), Groups(), refused=tuple(self.refused.items()), suspended=suspended)
         data = replace(data, writes=tuple(self.writes.values()), lost=tuple(self._list_lost(state).items()))
+        data = replace(data, missed=tuple(self._list_missed(state).items()))
         data = replace(
             data, doubted=tuple((key, one.code, one.reason) for key, one in self._list_doubted(state).items())
         )
@@ -120,12 +121,12 @@ class Derivatives:
         return self.skipped + Counter({channel: one.trapped for channel, one in self.made.items()})
 
     def _list_lost(self, state: State) -> Counter[int]:
-        """The losses that no report of the commit shows. What a channel has missed, those below it lack too."""
+        return self.lost + _pass_down(self.lost, state)
+
+    def _list_missed(self, state: State) -> Counter[int]:
+        """The further losses that no report of the commit shows."""
         suspended = Counter({channel: count for channel, count in self.skipped.items() if channel not in self.refused})
-        lost = self.lost + suspended
-        for channel, count in self.count_missed().items():
-            lost.update({below: count for below, _ in state.descendants([channel])})
-        return lost
+        return suspended + _pass_down(self.count_missed() - self.lost, state)
 
     def find_doubt(self, channel: int, state: State) -> Doubt | None:
         """The doubt of a channel, or of one that it is derived from."""
@@ -142,6 +143,14 @@ class Derivatives:
     def _plus(self, one: Made) -> None:
         known = self.made.get(one.channel)
         self.made[one.channel] = one if known is None else known.plus(one)
+
+
+def _pass_down(losses: Counter[int], state: State) -> Counter[int]:
+    """What the channels below some others lack because of their losses."""
+    below = Counter[int]()
+    for channel, count in losses.items():
+        below.update({child: count for child, _ in state.descendants([channel])})
+    return below
 
 
 def _bytes(groups: Groups) -> int:

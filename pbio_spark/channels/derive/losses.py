@@ -20,8 +20,7 @@ from pbio_spark.versioning.lineage import load_versions
 LOST = "lost"
 """The status by which a live source tells why events of a derived channel are missing."""
 
-LOSS = "at their source, its code is suspended or has a version that cannot hold them, or code above it has failed"
-"""What the commit of a durable channel means by lost events."""
+LOSS = "the code at their source has a version that cannot hold them"
 
 
 def count_unreadable(stage: Stage, batches: Iterable[Prepared], store: FormatStore) -> int:

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pbio_spark.channels.derive.derivatives import Derivatives
+from pbio_spark.channels.derive.losses import LOSS
 from pbio_spark.channels.log.state import State
 
 
@@ -34,7 +35,7 @@ def _explain(made: Derivatives, channel: int, state: State, source: str) -> str:
     if channel in made.refused:
         return f"it has refused the code: {made.refused[channel]}"
     if made.lost[channel]:
-        return "the code has a version that cannot hold them"
+        return LOSS
     if channel in made.traps:
         return f"the code has trapped: {made.traps[channel]}"
     return f"it has suspended the code: {state.derived.reports[channel][source].reason}"

@@ -14,6 +14,8 @@ from pbio_spark.wire.resync import numbered
 
 log = logging.getLogger("pbio_spark.channels")
 
+ACCEPTING = "with on_gap= or fail_on_loss=False it is no error"
+
 _GAPS_KEPT = 1000
 
 
@@ -42,6 +44,7 @@ class GapReporter:
     def __init__(self, consumer: Consumer, on_gap: Callable[[Gap], object] | None) -> None:
         self._consumer = consumer
         self._on_gap = on_gap
+        self._warned: tuple[int, str, str] | None = None
         self.lost = 0
         self.gaps = deque[Gap](maxlen=_GAPS_KEPT)
 
@@ -52,8 +55,12 @@ class GapReporter:
         if self._on_gap is not None:
             self._on_gap(gap)
 
-    def report(self, gap: Gap, *, may_raise: bool) -> None:
-        """Count a gap, and tell the subscriber in the way that it has chosen."""
+    def report(self, gap: Gap, *, may_raise: bool, place: int) -> None:
+        """Count a gap, and tell the subscriber in the way that it has chosen.
+
+        Args:
+            place: among the messages. Gaps that only continue one at the same place get no warning of their own.
+        """
         self.count(gap)
         if self._on_gap is not None:
             return
@@ -61,6 +68,8 @@ class GapReporter:
         name = self._consumer.channel.name.partition(ANONYMOUS)[0]
         message = f"channel {name}: lost {size} of process {gap.source[:40]!r}: {gap.reason}"
         if self._consumer.options.fail_on_loss and may_raise:
-            hint = "reading again continues after the gap; with on_gap= or fail_on_loss=False it is no error"
+            hint = f"reading again continues after the gap; {ACCEPTING}"
             raise PbioError("PBIO_EVENTS_GONE", message, file=self._consumer.folder.root, hint=hint)
-        log.warning("%s", message, extra={"code": "PBIO_EVENTS_GONE"})
+        if self._warned != (place, gap.source, gap.reason):
+            self._warned = place, gap.source, gap.reason
+            log.warning("%s", message, extra={"code": "PBIO_EVENTS_GONE"})

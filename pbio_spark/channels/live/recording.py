@@ -98,7 +98,8 @@ class Recording:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *_: object) -> None:
+    def __exit__(self, kind: object, *_: object) -> None:
+        self._fail_on_loss &= kind is None  # gaps do not take the place of an exception that is under way
         self.close()
 
     def _run(self) -> None:

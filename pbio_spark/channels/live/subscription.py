@@ -77,6 +77,12 @@ class LiveSubscription(EagerSubscription):
         super().close()
         self._feed.raise_loss()
 
+    def __exit__(self, kind: object = None, *_: object) -> None:
+        """A loss does not take the place of an exception that is under way."""
+        super().close()
+        if kind is None:
+            self._feed.raise_loss()
+
     # For `Recording`, which stores messages without decoding them; the feed and its queue document these.
 
     def arrivals(self, timeout: Duration | None) -> Iterator[Arrival]:

@@ -39,12 +39,13 @@ class _Data(Struct):
     lost: Raw = Raw()
     doubted: Raw = Raw()
     refused: Raw = Raw()
+    missed: Raw = Raw()
     made: tuple[_Made, ...] = ()
 
     @property
     def has_losses(self) -> bool:
         """Whether a derived channel lacks events of the commit, or may."""
-        return bool(self.lost or self.doubted or self.refused or any(made.trapped for made in self.made))
+        return bool(self.lost or self.doubted or self.refused or self.missed or any(made.trapped for made in self.made))
 
 
 class _Commit(Struct):

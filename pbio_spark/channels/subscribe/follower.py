@@ -319,6 +319,12 @@ class LogFollower:
                 name = self.infos[channel].name
                 reason = f"{name!r} lacks the events of commit {version}, whose source has refused its code: {why}"
                 self._policy.report(reason, warns=False)  # `CodeRefusals` warns.
+        for channel, count in data.missed:
+            if channel in channels:
+                lacking = f"{self.infos[channel].name!r} lacks up to {count} of the events of commit {version}"
+                reason = f"{lacking}, whose source has suspended its code, or on which the code above it fails"
+                self._policy.report(reason, warns=channel not in self._warned_of_traps)
+                self._warned_of_traps.add(channel)
         for made in data.made:
             if made.trapped and made.channel in channels and self._fail_on_loss:
                 name = self.infos[made.channel].name
@@ -433,7 +439,7 @@ class LogFollower:
         if not isinstance(entry.change, Data):
             return
         data = entry.change
-        if data.lost or data.doubted or data.refused or any(made.trapped for made in data.made):
+        if data.incomplete:
             self._losses[version] = data
         for status, reasons in (("refused", entry.change.refused), ("suspended", entry.change.suspended)):
             for channel, reason in reasons:

@@ -85,8 +85,7 @@ def _find_needed(history: CommitHistory, state: State, subscribed: Container[int
                 rows = history.all_groups(data).rows
                 channels = wanted.intersection(rows["channel"].tolist())
                 lasts |= dict.fromkeys(channels, version)
-                marked = {channel for channel, _ in data.lost} | {channel for channel, _, _ in data.doubted}
-                if is_alive(channels | marked, version, state):
+                if is_alive(channels | data.incomplete, version, state):
                     needed |= {version, *rows["derivation"].tolist()}
     return sorted(needed.union(wanted, lasts.values()).intersection(versions))
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pbio_spark import PbioError
+from pbio_spark import ChannelSpace, PbioError
 
 COUNT = {"count": {"n": "int64"}}
 FRAGILE = "{ return 12 / input.n; }"
@@ -27,9 +27,10 @@ def test_a_channel_below_code_that_fails_lacks_events_too(space, what):
         "below", space.derive_channel("above", counts, **FAILURES[what]), filter="{ return 1; }"
     )
     counts.submit([{"n": 0}, {"n": 1}])
-    with pytest.raises(PbioError, match=r"PBIO_EVENTS_GONE.*code above it has failed"):
+    with pytest.raises(PbioError, match=r"PBIO_EVENTS_GONE.*code above it fails"):
         read(below)
     assert read(below, fail_on_loss=False) == ([] if what == "a refusal" else [1])
+    assert read(ChannelSpace.open(space.root, strict=False).channel("below")) == read(below, fail_on_loss=False)
 
 
 @pytest.mark.parametrize("what", ["a trap", "a trap with state"])

@@ -161,3 +161,29 @@ def test_a_correction_of_a_step_reaches_the_recording(space):
         space.evolve_channel(live, evolve(first, later, changes={"km": "m / 1000"})).submit({"m": 2000.0})
     with space.channel("kept").subscribe({first: None}, start="earliest") as old:
         assert [event.values for event in old.events()] == [{"km": 2.0}]
+
+
+def test_close_raises_for_losses_and_not_for_what_a_handler_has_raised(live, caplog):
+    def refuse(event):
+        raise PbioError("PBIO_BAD_VALUE", "the handler's own")
+
+    with live.subscribe(refuse):
+        live.submit(sample(1))
+    mine = live.subscribe(refuse, modulator=Modulator(filter=FRAGILE, max_traps=1))
+    caplog.clear()
+    for n in (1, 0, *[1] * 20):
+        live.submit(sample(n))
+    with pytest.raises(PbioError, match=rf"{GONE}[\s\S]*21 are lost in all"):
+        mine.close()
+    assert len(caplog.records) == 4  # the handler, the trap, the suspension and the first gap
+
+
+def test_a_loss_does_not_replace_an_exception_that_is_under_way(space, live):
+    def work():
+        with fragile.subscribe(id), space.record(fragile, "kept"):
+            live.submit(sample(0))
+            raise KeyboardInterrupt
+
+    fragile = space.derive_channel("fragile", live, filter=FRAGILE)
+    with pytest.raises(KeyboardInterrupt):
+        work()

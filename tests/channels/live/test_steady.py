@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+import signal
 import threading
 import time
 from collections import Counter, defaultdict
@@ -162,3 +163,16 @@ def test_a_subscriber_that_stops_frees_its_sources_and_gets_exact_gaps(live, pee
         lost[gap.source] += gap.size
     assert sorted(300 - size for size in lost.values()) == sorted(seen[str(k)] for k in range(4))
     assert errors == len(mine.gaps)
+
+
+@pytest.mark.more
+def test_a_source_that_is_suspended_while_it_waits_does_not_blame_its_subscriber(live, peer):
+    source = peer()
+    source("live.submit(sample(-1))")
+    with live.subscribe(capacity=1, max_wait=0.5) as mine:
+        source.start("for k in range(30): live.submit([sample(100 * k + n) for n in range(100)])")
+        seen = numbers(read_slowly(mine, 10, 0.02))
+        source.process.send_signal(signal.SIGSTOP)
+        seen += numbers(read_slowly(mine, 60, 0.02))
+        source.process.send_signal(signal.SIGCONT)
+        assert seen + numbers(read_slowly(mine, 20, 0.02)) + take(mine, 2910) == [*range(3000)]

@@ -12,7 +12,7 @@ EXTRAS = {
     "spark": ("pyspark>=4.0.5", "pandas>=3.1"),
     "connect": ("pyspark[connect]>=4.0.5",),
     "s3": ("s3fs>=2026.9",),
-    "azure": ("adlfs>=2026.8",),
+    "azure": ("adlfs>=2026.8", "azure-storage-blob>=12.31"),
     "gcs": ("gcsfs>=2026.12",),
     "hdfs": ("hdfs-native>=0.14.7",),
     "viz": ("matplotlib>=3.11", "pandas>=3.1"),

@@ -19,6 +19,7 @@ views      a file made of pieces of memory
 compressed compressed files as the plain files that they hold
 pool       the one bounded pool for requests
 buckets    the requests that are made of an object store
+zonal      the objects of GCS that grow
 multipart  the requests that make one object of several parts
 download   an object as a file to read
 upload     an object as a file to write

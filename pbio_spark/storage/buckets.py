@@ -22,6 +22,7 @@ from pbio_spark.storage.locations import AZURE, BUCKETS, GCS, S3, full_path, pro
 from pbio_spark.storage.multipart import Multipart, S3Multipart, ThroughFile
 from pbio_spark.storage.pool import at_once
 from pbio_spark.storage.version import FileVersion
+from pbio_spark.storage.zonal import may_grow, measure_object, refuse_streamed_write
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
@@ -36,6 +37,8 @@ _LARGEST_COPY, _MOST_DELETED = 5 * 10**9, 1000
 """What one request to S3 can copy, in bytes, and delete, in objects."""
 _PER_LISTING = 16
 """For so many objects a listing is worth more than a request for each."""
+_DECODED = frozenset({"gzip", "deflate", "br", "zstd"})
+"""The values of Content-Encoding that GCS, or aiohttp below gcsfs, decodes in each reply."""
 
 
 def common_prefix(keys: Sequence[str]) -> str:
@@ -98,14 +101,19 @@ class Bucket:
                 return data, version
         raise OSError("the object is replaced again and again")
 
+    def check_writable(self, path: str) -> None:
+        """Raise PBIO_CANNOT_CREATE if an object would not appear whole."""
+
     def write(self, path: str, data: bytes) -> FileVersion | None:
         """Make an object. Returns its version, without a time, if the reply names it."""
+        self.check_writable(path)
         reply = past_conflicts(lambda: self.fs.pipe_file(path, data))
         etag = reply.get("ETag") if isinstance(reply, Mapping) else None
         return FileVersion(len(data), 0.0, etag) if etag else None
 
     def create(self, path: str, data: bytes) -> bool:
         """Make an object unless it exists. Raises PBIO_CANNOT_CREATE if the store refuses the condition."""
+        self.check_writable(path)
         try:
             past_conflicts(lambda: self.fs.pipe_file(path, data, mode="create"))
         except Exception as error:
@@ -119,6 +127,7 @@ class Bucket:
 
     def start_upload(self, path: str, size: int) -> Multipart:
         """Begin an object whose parts have at least a size, but for the last."""
+        self.check_writable(path)
         return ThroughFile(self.fs.open(path, "wb", block_size=size))
 
     def copy(self, source: str, target: str, size: int) -> FileVersion:
@@ -312,7 +321,9 @@ class _Azure(Bucket):
     def read(self, path: str, span: range) -> tuple[bytes, FileVersion]:
         async def get() -> tuple[bytes, FileVersion]:
             blob, arguments = self._blob(path)
-            reply = await blob.download_blob(span.start, len(span), **arguments, **self.fs._timeout_kwargs)
+            arguments |= self.fs._timeout_kwargs
+            # Sizes and ranges count the stored bytes, whatever Content-Encoding says.
+            reply = await blob.download_blob(span.start, len(span), decompress=False, **arguments)
             size = int(reply.properties.content_range.rpartition("/")[2])
             return await reply.readall(), FileVersion(size, 0.0, reply.properties.etag)
 
@@ -327,8 +338,11 @@ class _Azure(Bucket):
 class _Gcs(Bucket):
     """A download names its generation, but only the object's metadata has the ETag that listings show."""
 
-    _versions: ClassVar[LRUCache[tuple[str, str], tuple[str, FileVersion]]] = LRUCache(1 << 14)
-    """By name and generation, an object's metageneration and its version. The ETag changes with both numbers."""
+    _versions: ClassVar[LRUCache[str, tuple[str, str, FileVersion]]] = LRUCache(1 << 14)
+    """By name, the generation, the metageneration and the version of an object that a plain download reads.
+
+    The ETag changes with both numbers.
+    """
     _lock = fork_safe(Lock())
 
     def _get(self, *path: str, **arguments: Any) -> Any:
@@ -336,21 +350,31 @@ class _Gcs(Bucket):
 
     def _to_info(self, bucket: str, metadata: Info) -> Info:
         info: Info = self.fs._process_object(bucket, metadata)
-        if info.get("contentEncoding") != "gzip":
-            with self._lock:
-                known = str(info.get("metageneration")), FileVersion.of_info(info)
-                self._versions[info["name"], str(info.get("generation"))] = known
+        with self._lock:
+            if _is_decoded(info) or may_grow(info):
+                self._versions.pop(info["name"], None)
+            else:
+                numbers = str(info.get("generation")), str(info.get("metageneration"))
+                self._versions[info["name"]] = *numbers, FileVersion.of_info(info)
         return info
+
+    def _with_present_size(self, info: Info) -> Info:
+        return {**info, "size": measure_object(self.fs, info["name"])} if may_grow(info) else info
 
     def _recall_version(self, path: str, headers: Mapping[str, str]) -> FileVersion | None:
         """Return the version that a download's headers name, if its metadata has been seen."""
         with self._lock:
-            metageneration, version = self._versions.get((path, headers.get("x-goog-generation", "")), ("", None))
-        return version if headers.get("x-goog-metageneration") in (None, metageneration) else None
+            generation, metageneration, version = self._versions.get(path, ("", "", None))
+        is_same = headers.get("x-goog-generation") == generation
+        return version if is_same and headers.get("x-goog-metageneration") in (None, metageneration) else None
+
+    def check_writable(self, path: str) -> None:
+        refuse_streamed_write(self.fs, path)
 
     def head(self, path: str) -> Info:
         bucket, key, generation = self.fs.split_path(path)
-        return self._to_info(bucket, self._get("b/{}/o/{}", bucket, key, generation=generation, json_out=True))
+        metadata = self._get("b/{}/o/{}", bucket, key, generation=generation, json_out=True)
+        return self._with_present_size(self._to_info(bucket, metadata))
 
     def _list(self, folder: str, prefix: str, **arguments: Any) -> Iterator[Info]:
         (bucket, _, key), token = folder.partition("/"), None
@@ -363,14 +387,25 @@ class _Gcs(Bucket):
                 return
 
     def keys(self, folder: str, *, flat: bool = False, prefix: str = "") -> list[Info]:
-        return list(self._list(folder, prefix, delimiter=None if flat else "/"))
+        def measure(info: Info) -> Info | None:
+            with suppress(FileNotFoundError):
+                return self._with_present_size(info)
+            return None
+
+        infos = list(self._list(folder, prefix, delimiter=None if flat else "/"))
+        return list(filter(None, at_once(measure, infos))) if any(map(may_grow, infos)) else infos
 
     def has_keys(self, folder: str) -> bool:
         return any(self._list(folder, "", maxResults=1))
 
     def read(self, path: str, span: range) -> tuple[bytes, FileVersion]:
-        """Raises PBIO_BAD_COMPRESSION for an object that the store decompresses, since its size is then unknown."""
+        """Raises PBIO_BAD_COMPRESSION for an object that arrives decompressed, since its size is then unknown."""
         for _ in range(3):
+            with self._lock:
+                is_known = path in self._versions
+            # This comes first, since a range of an encoded object fails to decode, which gcsfs retries for long.
+            if not is_known and may_grow(self._head_plain(path)):
+                break
             try:
                 headers, data = self._get(self.fs.url(path), headers={"Range": f"bytes={span.start}-{span.stop - 1}"})
             except Exception as error:
@@ -379,19 +414,25 @@ class _Gcs(Bucket):
                 break
             generation = headers.get("x-goog-generation")
             version = self._recall_version(path, headers)
-            if version is None and (info := self._head_plain(path))["generation"] == (generation or info["generation"]):
-                version = FileVersion.of_info(info)
+            if version is None:
+                info = self._head_plain(path)
+                if generation in (None, info["generation"]) and not may_grow(info):
+                    version = FileVersion.of_info(info)
             if version is not None:
                 return data if "Content-Range" in headers else data[span.start : span.stop], version
         self._head_plain(path)
         return super().read(path, span)
 
     def _head_plain(self, path: str) -> Info:
-        if (info := self.head(path)).get("contentEncoding") == "gzip":
-            reason = "the object has Content-Encoding: gzip, so the store states one size and sends another"
-            hint = "remove the encoding with `gcloud storage objects update --clear-content-encoding`: gzip is read"
+        if _is_decoded(info := self.head(path)):
+            reason = f"the object has Content-Encoding: {info['contentEncoding']}, so it arrives in another size"
+            hint = "remove it with `gcloud storage objects update --clear-content-encoding`: gzip and zstd are read"
             raise LimitError("PBIO_BAD_COMPRESSION", reason, file=full_path(self.fs, path), hint=hint)
         return info
+
+
+def _is_decoded(info: Info) -> bool:
+    return str(info.get("contentEncoding")).lower() in _DECODED
 
 
 @contextmanager

@@ -170,6 +170,7 @@ def open_to_write(fs: AbstractFileSystem, path: str) -> BinaryIO:
     """A file to write. Opening, `write`, `flush` and `close` raise what `translated` raises."""
     with translated(path, fs):
         if (bucket := bucket_of(fs)) is not None:
+            bucket.check_writable(path)
             file: Any = Upload(bucket, path)
         else:
             file = open(path, "wb") if is_local(fs) else fs.open(path, "wb")  # noqa: SIM115 - the caller closes it

@@ -14,6 +14,7 @@ record_json       record types as JSON, with Spark's type names (`spark_names`) 
 json_scalars      a default of Python -> one of JSON
 type_names        the type of a field, as that JSON spells it
 python_types      a dataclass, a numpy dtype or a ctypes structure -> format
+aliases           an annotation without its aliases and qualifiers
 arrow             record types <-> the schemas of Arrow and Spark
 merge             the union of versions of a record type
 store             format stores: memory, a folder

@@ -18,6 +18,7 @@ Each is put into the words of `record_json`, which makes and checks the record t
 
 from __future__ import annotations
 
+import builtins
 import collections.abc
 import ctypes
 import dataclasses
@@ -37,6 +38,7 @@ import numpy as np
 
 from ecode.types import STRING, Field, Record, Struct, references
 from pbio_spark.base.errors import PbioError
+from pbio_spark.formats.aliases import expand_aliases
 from pbio_spark.formats.body.slots import slot_size
 from pbio_spark.formats.body.type_string import BASE_TYPES
 from pbio_spark.formats.format import Format
@@ -66,6 +68,7 @@ _CLASSES: dict[type, _Said] = {
     ctypes.c_wchar: {"type": "string"},
     ctypes.c_wchar_p: {"type": "string"},
 }
+_MAPS = (dict, collections.abc.Mapping, getattr(builtins, "frozendict", dict))  # the tests on ARM have Python 3.14
 _NOTES = ("units", "accuracy", "weight", "comment")
 _RESERVED = {*BASE_TYPES, *BASICS, *SPARK_NAMES, "decimal", "binary"}
 
@@ -133,8 +136,6 @@ class _Description:
 
     def of(self, type_: Any, name: str, path: str) -> _Said:
         """A type or an annotation; `name` is for a structure without a name of its own."""
-        while hasattr(type_, "__supertype__"):  # NewType
-            type_ = type_.__supertype__
         if isinstance(type_, np.dtype):
             return self._of_dtype(type_, name, path)
         if typing.get_origin(type_) is not None:
@@ -165,7 +166,7 @@ class _Description:
             return said if said["type"] == "string" else {**said, "type": f"*({said['type']})"}
         if origin is typing.Literal and len({type(part) for part in parts}) == 1:
             return self.of(type(parts[0]), name, path)
-        if origin in (dict, collections.abc.Mapping) and len(parts) == 2:
+        if origin in _MAPS and len(parts) == 2:
             entry = {
                 key: self.of(part, f"{name}_{key}", path) for key, part in zip(("key", "value"), parts, strict=True)
             }
@@ -264,7 +265,8 @@ def _placed_fields(type_: Any) -> Iterator[tuple[str, Any, tuple[int, int]]]:
 
 def _hints(type_: Any, path: str) -> Mapping[str, Any]:
     try:
-        return typing.get_type_hints(type_, localns={type_.__name__: type_})
+        hints = typing.get_type_hints(type_, localns={type_.__name__: type_})
+        return {field.name: expand_aliases(hints[field.name]) for field in dataclasses.fields(type_)}
     except NameError as error:
         hint = "define the classes that annotations name at the top of their module"
         reason = f"an annotation of {type_.__name__} cannot be resolved: {error}"
@@ -304,9 +306,10 @@ def _repeated(said: _Said, length: int | str) -> _Said:
 
 
 def _refuse(type_: Any, path: str) -> NoReturn:
-    raise PbioError(
-        "PBIO_UNSUPPORTED_TYPE",
-        f"a field cannot be of type {type_.__name__ if isinstance(type_, type) else type_}",
-        field=path,
-        hint="use a number, text, a time, an enum, a structure, list[T], dict[K, V] or T | None; no unions or pointers",
-    )
+    hint = "use a number, text, a time, an enum, a structure, list[T], dict[K, V] or T | None; no unions or pointers"
+    if type_ is typing.Final:
+        hint = "name the type, as in Final[int]"
+    elif isinstance(typing.get_origin(type_) or type_, typing.TypeAliasType):
+        hint = "give an alias one type for each parameter; where it contains itself, use a dataclass"
+    reason = f"a field cannot be of type {type_.__name__ if isinstance(type_, type) else type_}"
+    raise PbioError("PBIO_UNSUPPORTED_TYPE", reason, field=path, hint=hint)

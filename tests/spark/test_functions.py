@@ -229,3 +229,20 @@ def test_a_schema_that_is_no_structure_with_columns_is_refused(spark: SparkSessi
     for function in (lambda: from_pbio("r", schema, [formatted(MIDDLE)]), lambda: to_pbio("r", schema)):
         with pytest.raises(PbioError, match=r"\[PBIO_UNSUPPORTED_TYPE\](.|\n)*such as"):
             function()
+
+
+@pytest.mark.more
+def test_to_pbio_takes_large_strings_and_binaries_at_any_depth(spark: SparkSession, tmp_path: Path) -> None:
+    schema = (
+        "s string, b binary, tags array<string>, by map<string, binary>, part struct<s: string, all: array<binary>>"
+    )
+    rows = [(("é", b"\0", ["a", "b"], {"k": b"v"}, ("in", [b"x"])),), (None,)]
+    frame, store = spark.createDataFrame(rows, f"r struct<{schema}>").coalesce(1), {"formatStore": str(tmp_path)}
+    usual = frame.select(to_pbio("r", schema, store)).collect()
+    spark.conf.set(setting := "spark.sql.execution.arrow.useLargeVarTypes", "true")
+    try:
+        records = frame.select(to_pbio("r", schema, store).alias("r"))
+        assert records.collect() == usual
+        assert records.select(from_pbio("r", schema, options=store)).collect() == frame.collect()
+    finally:
+        spark.conf.unset(setting)

@@ -26,7 +26,7 @@ from pbio_spark.engine.reading.plan import FilePart, ReadPlan
 from pbio_spark.engine.reading.walking.chunks import Chunk
 from pbio_spark.engine.reading.walking.raw import RawLayout, values_to_chunk
 from pbio_spark.engine.reading.walking.walk import Walked, Walker, offsets_of, values_kernel
-from pbio_spark.formats.arrow.written import with_schema
+from pbio_spark.formats.arrow.written import plain_type, with_schema
 from pbio_spark.wire import ITEM_HEAD
 from pbio_spark.wire.container import legible_id
 
@@ -181,7 +181,7 @@ def _as_said(batch: pa.RecordBatch, schema: pa.Schema) -> pa.RecordBatch:
             hint="give to_pbio the column's own schema, in the order of its fields",
         )
     for have, want in zip(batch.schema, schema, strict=True):
-        if _bare(have.type) != _bare(want.type):
+        if _bare(plain_type(have.type)) != _bare(plain_type(want.type)):
             raise PbioError(
                 "PBIO_INCOMPATIBLE_TYPE",
                 f"the column is {str(have.type)[:200]}, but to_pbio was given {str(want.type)[:200]}",

@@ -42,7 +42,7 @@ def plain_schema(schema: pa.Schema) -> pa.Schema:
     a: string
     t: timestamp[us]
     """
-    return pa.schema([field.with_type(_plain_type(field.type)) for field in schema], schema.metadata)
+    return pa.schema([field.with_type(plain_type(field.type)) for field in schema], schema.metadata)
 
 
 def with_schema(batch: pa.RecordBatch, schema: pa.Schema) -> pa.RecordBatch:
@@ -58,13 +58,14 @@ def with_schema(batch: pa.RecordBatch, schema: pa.Schema) -> pa.RecordBatch:
 def plain_column(column: pa.Array) -> pa.Array:
     """A column with the type that `plain_schema` gives it. Raises what Arrow's `cast` raises."""
     for keeps_dictionaries in (True, False):  # Arrow cannot decode a dictionary of views, as Polars has them
-        if column.type != (type_ := _plain_type(column.type, keeps_dictionaries)):
+        if column.type != (type_ := plain_type(column.type, keeps_dictionaries)):
             column = column.cast(type_)
     return column
 
 
-def _plain_type(type_: pa.DataType, keeps_dictionaries: bool = False) -> pa.DataType:
-    is_, plain = pa.types, partial(_plain_type, keeps_dictionaries=keeps_dictionaries)
+def plain_type(type_: pa.DataType, keeps_dictionaries: bool = False) -> pa.DataType:
+    """The type that `plain_schema` gives a column."""
+    is_, plain = pa.types, partial(plain_type, keeps_dictionaries=keeps_dictionaries)
     if is_.is_dictionary(type_) and keeps_dictionaries:
         is_of_views = is_.is_string_view(type_.value_type) or is_.is_binary_view(type_.value_type)
         return pa.dictionary(type_.index_type, plain(type_.value_type)) if is_of_views else type_

@@ -32,7 +32,18 @@ def to_json_scalar(value: Any) -> Any:
         case Enum():
             return value.value if isinstance(value.value, str) else value.name
         case np.datetime64():
-            return str(value)
+            return datetime64_to_text(value)
         case np.generic() if value.dtype.kind in "biuf":
             return value.item()
     return value
+
+
+def datetime64_to_text(value: np.datetime64) -> str:
+    """Spell a time of numpy in ISO 8601; as its count where numpy would overflow, which no column of times takes.
+
+    >>> datetime64_to_text(np.datetime64(1, "W")), datetime64_to_text(np.datetime64(2**62, "W"))
+    ('1970-01-08', '4611686018427387904 of datetime64[W]')
+    """
+    (unit, multiple), count = np.datetime_data(value.dtype), int(value.view(np.int64))
+    overflows = abs(count) * multiple * (7 if unit == "W" else 1) >> 63 and not np.isnat(value)
+    return f"{count} of {value.dtype}" if overflows else str(value)

@@ -161,11 +161,13 @@ class _Encoder:
             self.out[at : at + type_.size] = self.images.number_to_bytes(type_, value)
         except ValueError as error:
             of_numpy: Any = value
-            own = of_numpy.item() if getattr(value, "shape", None) == () else value
+            # Where Python lacks a time of numpy, its item is a bare count of nanoseconds, days or another unit.
+            is_time = getattr(getattr(value, "dtype", None), "kind", None) in ("m", "M")
+            own = of_numpy.item() if getattr(value, "shape", None) == () and not is_time else value
             if type(own) is not type(value):
                 self.number(type_, at, own, path)
                 return
-            is_meant = isinstance(value, date | Decimal)
+            is_meant = is_time or isinstance(value, date | Decimal)
             fail(str(error), path, _AS_STORED if is_meant else None)
 
     def string(self, slot: int, value: Value, path: Path) -> None:

@@ -21,6 +21,7 @@ from pbio_spark.engine.values.objects import as_mapping
 from pbio_spark.engine.values.rules import values_to_array
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.formats.arrow.written import plain_type
 
 FormatOf = Callable[[], Format | None]
 """The format that rows are for, which may cost something to find."""
@@ -172,7 +173,7 @@ def _infer_series(series: Any, field_types: FieldTypes = tuple) -> pa.Array:
 
 
 def _series_to_arrow(values: Any, field: Field, type_: pa.DataType) -> pa.Array:
-    """pandas guesses types: integers with missing values are floats, times lack a zone, and the rest is objects."""
+    """pandas guesses types: integers with missing values are floats, times lack a zone, the rest is text or objects."""
     kind, is_ = values.dtype.kind, pa.types
     if values.dtype == object:
         return values_to_array(values.where(values.notna(), None).tolist(), type_)
@@ -181,6 +182,8 @@ def _series_to_arrow(values: Any, field: Field, type_: pa.DataType) -> pa.Array:
     array = _infer_series(values)
     if array.null_count == len(array):
         return pa.nulls(len(array), type_)
+    if is_.is_string(plain_type(array.type)) and not is_.is_string(type_):
+        return values_to_array(array.to_pylist(), type_)
     if kind == "f" and is_.is_integer(type_):
         return array.cast(pa.int64())
     return array.cast(type_) if kind == "M" and is_.is_timestamp(type_) and type_.tz is not None else array
@@ -206,17 +209,24 @@ def _array_to_arrow(values: Any) -> pa.Array:
 
 
 def _in_arrow_unit(times: Any) -> Any:
-    """Times or durations in a unit that Arrow has. It would take `M8[10ms]` for `M8[ms]`. Raises OverflowError."""
+    """Times or durations in a unit that Arrow has. It would take `M8[10ms]` for `M8[ms]`.
+
+    Raises OverflowError, and PBIO_BAD_VALUE.
+    """
     kind, (unit, multiple) = times.dtype.kind, np.datetime_data(times.dtype)
     if kind == "m" and unit in "YM":
         raise OverflowError(f"a duration of {times.dtype} has no fixed length")
     own = "s" if unit in ("Y", "M", "W", "D", "h", "m") and (kind, unit) != ("M", "D") else unit
-    if (own, 1) == (unit, multiple):
-        return times
-    times = times.astype(times.dtype.newbyteorder("="))
-    converted = times.astype(f"{kind}8[{own}]")
-    if not np.array_equal(converted.astype(times.dtype), times, equal_nan=True):
-        raise OverflowError(f"a value of {times.dtype} is out of range")
+    converted = times = times.astype(times.dtype.newbyteorder("="), copy=False)
+    if (own, 1) != (unit, multiple):
+        converted = times.astype(f"{kind}8[{own}]")
+        if not np.array_equal(converted.astype(times.dtype), times, equal_nan=True):
+            raise OverflowError(f"a value of {times.dtype} is out of range")
+    if own == "D":  # of which Arrow would keep the lower 32 bits
+        days = converted[~np.isnat(converted)].view(np.int64)
+        if len(beyond := days[days != days.astype(np.int32)]):
+            hint = "correct the value, or make it NaT"
+            raise PbioError("PBIO_BAD_VALUE", f"{beyond[0]} days since 1970-01-01 do not fit a date", hint=hint)
     return converted
 
 

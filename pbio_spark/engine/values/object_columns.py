@@ -12,7 +12,7 @@ MapType(map<string, int64>)
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from itertools import chain, repeat
@@ -24,6 +24,7 @@ import numpy as np
 import pyarrow as pa
 
 from pbio_spark.base.errors import PbioError, step_to_text
+from pbio_spark.engine.values.objects import is_text_array, of_text_array
 from pbio_spark.engine.values.rules import type_to_take
 from pbio_spark.formats.arrow.schema import MAX_NESTING
 from pbio_spark.formats.arrow.value_rules import short
@@ -40,7 +41,7 @@ _FAMILIES: Final[dict[str, tuple[type, ...]]] = {
     "number": (int, float, Decimal, np.number, np.bool_),
     "text": (str,),
     "bytes": (bytes, bytearray, memoryview),
-    "dict": (dict,),
+    "dict": (Mapping,),
     "list": (list, tuple, set, np.ndarray, type({}.values())),
 }
 """The classes whose values can share a column."""
@@ -89,6 +90,7 @@ class _ObjectColumn:
         if len(families) > 1:
             _refuse_mixture(present, lambda value: _find_family(type(value)), place, "are of different kinds")
         if families == {"dict"}:
+            self.needs_normalizing |= not all(issubclass(class_, dict) for class_ in classes)
             return self._infer_dicts(present, place)
         if families == {"list"}:
             return self._infer_lists(present, classes, place)
@@ -132,7 +134,7 @@ class _ObjectColumn:
         types = self._list_stored(place)
         return bool(types) and all(map(has_kind, types))
 
-    def _infer_dicts(self, dicts: list[dict[Any, Any]], place: _Place) -> pa.DataType:
+    def _infer_dicts(self, dicts: list[Mapping[Any, Any]], place: _Place) -> pa.DataType:
         names = dict.fromkeys(chain.from_iterable(dicts))
         if not all(isinstance(name, str) for name in names) or self._is_stored_as(place, pa.types.is_map):
             return self._infer_map([pair for one in dicts for pair in one.items()], place)
@@ -150,6 +152,8 @@ class _ObjectColumn:
     def _infer_lists(self, lists: list[Any], classes: set[type], place: _Place) -> pa.DataType:
         if any(issubclass(class_, np.ma.MaskedArray) for class_ in classes):  # pyarrow would ignore the masks
             self.needs_normalizing = True
+        if any(map(is_text_array, classes)):
+            self.needs_normalizing, lists = True, list(map(of_text_array, lists))
         has_arrays = any(issubclass(class_, np.ndarray) for class_ in classes)
         elements = _sample_elements(lists) if has_arrays else list(chain.from_iterable(lists))
         if not all(type(element) is tuple and len(element) == 2 for element in elements):
@@ -208,10 +212,10 @@ class _ObjectColumn:
         if is_.is_struct(type_):
             return {field.name: self.normalize(value.get(field.name), field.type) for field in type_}
         if is_.is_map(type_):
-            pairs = value.items() if isinstance(value, dict) else value
+            pairs = value.items() if isinstance(value, Mapping) else value
             return [(self.normalize(key, type_.key_type), self.normalize(item, type_.item_type)) for key, item in pairs]
         if is_.is_list(type_):
-            return [self.normalize(element, type_.value_type) for element in value]
+            return [self.normalize(element, type_.value_type) for element in of_text_array(value)]
         is_time = is_.is_date(type_) or is_.is_timestamp(type_) or is_.is_duration(type_)
         if is_time:
             return type_to_take(type_)(value)
@@ -220,6 +224,8 @@ class _ObjectColumn:
 
 
 def _find_family(class_: type) -> str:
+    if is_text_array(class_):
+        return "list"
     return next((family for family, classes in _FAMILIES.items() if issubclass(class_, classes)), "other")
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import dataclasses
+import sys
 from typing import Any
 
 import numpy as np
@@ -23,6 +24,17 @@ def as_mapping(value: Any) -> Any:
     if is_one and value.dtype.names is not None:
         return {name: value[name][()] if isinstance(value, np.ndarray) else value[name] for name in value.dtype.names}
     return value
+
+
+def is_text_array(class_: type) -> bool:
+    """Whether it is an array in which pandas keeps text, as in the cells of `groupby(...).unique()`."""
+    pandas = sys.modules.get("pandas")
+    return pandas is not None and issubclass(class_, pandas.arrays.ArrowStringArray | pandas.arrays.StringArray)
+
+
+def of_text_array(value: Any) -> Any:
+    """Such an array as a list, with None for what is missing; any other value itself."""
+    return value.to_numpy(object, na_value=None).tolist() if is_text_array(type(value)) else value
 
 
 def _member(value: Any, type_: type) -> Any:

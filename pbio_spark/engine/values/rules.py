@@ -28,8 +28,9 @@ import pyarrow as pa
 from ecode.support.json_text import parse_json
 from ecode.support.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError, step_to_text
-from pbio_spark.engine.values.objects import as_mapping, of_ctypes
+from pbio_spark.engine.values.objects import as_mapping, of_ctypes, of_text_array
 from pbio_spark.formats.arrow.value_rules import find_rule, refuse_value
+from pbio_spark.formats.json_scalars import datetime64_to_text
 from pbio_spark.wire.jsonl import float_to_json
 
 Take: TypeAlias = Callable[[Any], Any]
@@ -112,6 +113,8 @@ def _of_enum(member: Enum, type_: pa.DataType) -> Any:
 def of_python(value: Any) -> Any:
     """A value of numpy, Arrow, pandas or ctypes, or an instance of a dataclass, as one of Python's."""
     value = of_ctypes(as_mapping(value))
+    if isinstance(value, np.ndarray) and value.dtype.kind in "mM" and not value.ndim:
+        value = value[()]
     if isinstance(value, np.timedelta64):
         if np.datetime_data(value.dtype)[0] in "YM":  # which have no fixed length
             return value
@@ -124,7 +127,7 @@ def of_python(value: Any) -> Any:
         if np.datetime_data(value.dtype)[0] in "YM":
             with suppress(OverflowError):  # The text of such a year is refused.
                 value = value.astype("M8[D]")
-        return None if np.isnat(value) else str(value)
+        return None if np.isnat(value) else datetime64_to_text(value)
     if isinstance(value, np.floating):
         return float(value)
     if isinstance(value, np.ndarray) and value.dtype.kind in "mMV" and value.ndim:
@@ -155,7 +158,7 @@ def _listed(value: Any) -> list[Any]:
         refuse_value(
             value, "is not a list", "give a list: sorted(value)" if isinstance(value, set | frozenset) else hint
         )
-    return list(value)
+    return list(of_text_array(value))
 
 
 def _structure(type_: pa.DataType, is_json: bool, skips_plain: bool) -> Take:

@@ -28,6 +28,10 @@ _BELOW_MICROSECONDS: Final = re.compile(r"[.,]\d{6}0*[1-9]")
 _DIGITS: Final = Context(prec=80)
 _FAR: Final = re.compile(r"(-\d{4,5}|\d{5}|0000)(-.*)", re.ASCII | re.DOTALL)
 """A date or a time of a year that Python lacks: the year, and the rest."""
+_TOO_FAR: Final = re.compile(r"-?\d{6,}-\d\d-\d\d", re.ASCII)
+"""A date of a longer year. Python would take `20260131-07-12` for seven o'clock on a day of 2026, in the zone -12."""
+_SPANS: Final = range(-106_751_991 * 86_400_000_000, 1 << 63)
+"""The microseconds of the intervals that Arrow takes. It converts their whole days first, which are rounded down."""
 
 
 def _whole(value: Any, type_: pa.DataType) -> int:
@@ -140,10 +144,17 @@ def _interval(value: Any, _: pa.DataType) -> timedelta:
         with suppress(msgspec.ValidationError):
             if not _BELOW_MICROSECONDS.search(value):
                 value = msgspec.convert(value, timedelta)
-    if not isinstance(value, timedelta) or value % timedelta.resolution or abs(value // timedelta.resolution) >> 63:
+    if not isinstance(value, timedelta) or not _fits_interval(value):
         refuse_value(value, "is not an interval of microseconds", "give a timedelta, or text such as P1DT90.5S")
     # Arrow would read zero from a Timedelta of pandas whose unit is seconds or milliseconds.
     return value if type(value) is timedelta else timedelta(value.days, value.seconds, value.microseconds)
+
+
+def _fits_interval(value: timedelta) -> bool:
+    try:
+        return not value % timedelta.resolution and int(value // timedelta.resolution) in _SPANS
+    except ValueError:  # a Timedelta of pandas has too many microseconds
+        return False
 
 
 def _void(value: Any, _: pa.DataType) -> NoReturn:
@@ -196,6 +207,8 @@ def text_to_time(text: str, type_: pa.DataType) -> date | datetime | int:
     253402300800000000
     """
     kind = date if pa.types.is_date(type_) else datetime
+    if _TOO_FAR.match(text):
+        raise ValueError("its year has more than five digits")
     match = _FAR.fullmatch(text)
     if match is None:
         moment = kind.fromisoformat(text)

@@ -8,6 +8,7 @@ space refuses the batch of one if the other has published since.
 from __future__ import annotations
 
 import hashlib
+import shlex
 import time
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
@@ -19,6 +20,7 @@ from typing import Any, Literal, NamedTuple
 import numpy as np
 import pyarrow as pa
 
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.quantities import Duration
 from pbio_spark.channels import (
@@ -40,6 +42,7 @@ from pbio_spark.connectors.kafka.stores import format_of_record, refuse_own
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.open_store import open_store
+from pbio_spark.formats.record_json import record_to_json
 from pbio_spark.wire.container import legible_id
 from pbio_spark.wire.writer import record_to_item
 
@@ -263,12 +266,22 @@ class RelayIn:
             if error.code not in OF_A_MESSAGE:
                 raise
             if len(messages) == 1:
+                if error.code == "PBIO_REJECTED":
+                    error.hint = self._suggest_channel(self._format(messages[0].value()))
                 if self._options.on_bad == "fail":
                     raise _placed(error, messages[0]) from None
                 log.warning("a message is left out: %s", _placed(error, messages[0]))
                 return []
         middle = len(messages) // 2  # find the bad ones
         return self._prepare(messages[:middle]) + self._prepare(messages[middle:])
+
+    def _suggest_channel(self, form: Format) -> str:
+        """The hint for a message that the channel rejects. Unlike a publisher, an archive cannot change its events."""
+        create = ("pbio", "space", "create", "SPACE", "NAME", "--type", record_to_json(form.record))
+        return Remedies(
+            Remedy("{mode=DROPMALFORMED} leaves out such messages") if self._options.on_bad == "fail" else None,
+            f"a new channel of their type archives them and their later versions: {shlex.join(create)}",
+        )
 
     def _prepared(self, messages: Sequence[Any]) -> list[Prepared]:
         """The events of messages, key by key: the log describes each run of a producer's events."""

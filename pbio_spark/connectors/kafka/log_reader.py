@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.base.extras import require
 from pbio_spark.connectors.kafka.client import READ_ONLY, Client, Topic
 from pbio_spark.storage.backoff import Backoff
@@ -13,9 +14,12 @@ from pbio_spark.storage.backoff import Backoff
 Take = Callable[[Any], None]
 """Gets a message of the client library."""
 
+OPEN_TRANSACTION = 70.0
+"""The seconds after which brokers have ended the transaction of a killed producer, by default."""
+
 
 class TopicReader:
-    """Reads all partitions of a topic, each message once over all calls; only whole transactions.
+    """Reads all partitions of a topic, each message once over all calls.
 
     A topic that was deleted and created again has another ID, and is read from its start.
 
@@ -23,9 +27,13 @@ class TopicReader:
         client: reaches the brokers.
         topic: its name.
         forget: called when the topic appears or goes, before any message of a new one is delivered.
+        only_committed: leave out aborted transactions, and wait for open ones, which hide all later messages.
     """
 
-    def __init__(self, client: Client, topic: str, forget: Callable[[], None] = lambda: None) -> None:
+    def __init__(
+        self, client: Client, topic: str, forget: Callable[[], None] = lambda: None, *, only_committed: bool = True
+    ) -> None:
+        self._isolation = "read_committed" if only_committed else "read_uncommitted"
         self._client = client
         self._topic = topic
         self._forget = forget
@@ -38,8 +46,12 @@ class TopicReader:
         """Whether the topic existed when it was last read."""
         return self._consumer is not None
 
-    def read(self, take: Take) -> bool:
-        """Deliver unread messages; returns whether the topic exists. Raises PBIO_KAFKA."""
+    def read(self, take: Take, ends: Mapping[int, int] | None = None) -> bool:
+        """Deliver unread messages; returns whether the topic exists. Raises PBIO_KAFKA.
+
+        Args:
+            ends: by partition, the offsets before which all wanted messages lie; by default the present ends.
+        """
         found = self._client.topic(self._topic)
         topic_id = "" if found is None else found.id
         if topic_id != self._topic_id:
@@ -57,8 +69,8 @@ class TopicReader:
         if any(end < self._ends[number] for number, end in wanted.items()):  # brokers before 2.8 give no IDs
             self.close()
             self._forget()
-            return self.read(take)
-        self._read_to(wanted, take)
+            return self.read(take, ends)
+        self._read_to(wanted if ends is None else ends, take)
         return True
 
     def one(self, partition: int, offset: int) -> Any:
@@ -87,7 +99,7 @@ class TopicReader:
         self._consumer, self._ends = None, {}
 
     def _open(self, topic: Topic) -> None:
-        consumer = self._client.consumer({**READ_ONLY, "isolation.level": "read_committed"})
+        consumer = self._client.consumer({**READ_ONLY, "isolation.level": self._isolation})
         try:
             with self._client.trouble(f"read topic {self._topic!r}"):
                 consumer.assign([self._place(number, 0) for number in topic.partitions])
@@ -120,28 +132,42 @@ class TopicReader:
         errors = self._client.kafka.KafkaError
         return errors.UNKNOWN_TOPIC_OR_PART, errors._UNKNOWN_TOPIC, errors._UNKNOWN_PARTITION
 
-    def _read_to(self, wanted: dict[int, int], take: Take) -> None:
+    def _read_to(self, wanted: Mapping[int, int], take: Take) -> None:
         eof = self._client.kafka.KafkaError._PARTITION_EOF
         deadline = time.monotonic() + self._client.timeout
+        hidden: int | None = None  # the partition that an open transaction ends early
         while any(self._ends[number] < end for number, end in wanted.items()):
             with self._client.trouble(f"read topic {self._topic!r}"):
                 message = self._consumer.poll(0.2)
             if message is None:
-                if time.monotonic() > deadline:
+                if hidden is None and time.monotonic() > deadline:
                     raise self._client.failed(f"read topic {self._topic!r}", "no answer in time")
+                if hidden is not None and time.monotonic() > deadline + OPEN_TRANSACTION:
+                    raise self._still_open(hidden)
                 continue
             error = message.error()
             if error is not None and error.code() == eof:
                 # The last messages may be markers of transactions, which are invisible.
                 self._ends[message.partition()] = message.offset()
+                if message.offset() < wanted.get(message.partition(), 0):
+                    hidden = message.partition()
             elif error is None:
                 self._ends[message.partition()] = message.offset() + 1
                 take(message)
                 deadline = time.monotonic() + self._client.timeout
+                hidden = None if hidden == message.partition() else hidden
             elif error.code() in self._gone:
                 return
             elif self._client.stops_reading(error):
                 raise self._client.failed(f"read topic {self._topic!r}", error)
+
+    def _still_open(self, partition: int) -> PbioError:
+        return PbioError(
+            "PBIO_KAFKA",
+            "a transaction stays open, and hides the later messages",
+            file=f"kafka://{self._client.brokers}/{self._topic}, partition {partition}, offset {self._ends[partition]}",
+            hint="start the killed relay or producer again, which ends it, or wait for its transaction.timeout.ms",
+        )
 
     def _place(self, partition: int, offset: int) -> Any:
         return self._client.kafka.TopicPartition(self._topic, partition, offset)

@@ -9,11 +9,12 @@ from __future__ import annotations
 
 import json
 import time
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field
 from typing import Any
 
+from ecode.support.remedies import Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.stored_formats import RELAY_PROGRESS
 from pbio_spark.channels import Channel, Position, Start, Subscription, describe_event
@@ -21,9 +22,11 @@ from pbio_spark.connectors.kafka.address import Address
 from pbio_spark.connectors.kafka.client import Client, log
 from pbio_spark.connectors.kafka.events import EventReader, RecordEvent
 from pbio_spark.connectors.kafka.log_reader import TopicReader
+from pbio_spark.connectors.kafka.settings import to_client
 from pbio_spark.connectors.kafka.stores import refuse_own
 from pbio_spark.connectors.kafka.topics import (
     is_compacted,
+    largest_batch,
     loses,
     make_compacted,
     oldest_message,
@@ -46,6 +49,12 @@ MOST_EVENTS, MOST_BYTES = 10_000, 8 << 20
 
 MOST_MESSAGE = 1 << 28
 """The largest record that is tried; the topic's `max.message.bytes` decides."""
+
+MOST_BATCH, CAUTIOUS_BATCH = 1_000_000, 16_384
+"""The bytes of a batch of messages: librdkafka's default, and Java's, for a topic that does not show its limit."""
+
+_FRAMING = 256
+"""More than the bytes of a batch of one message, besides its key and its record."""
 
 _PAUSE, _LONGEST_PAUSE = 0.01, 0.5
 
@@ -96,12 +105,16 @@ class RelayOut:
         self._topic_id = found.id
         config = topic_config(self._client, to.topic)
         self._is_compacted = is_compacted(config)
+        # The limit holds for a whole batch, also after the brokers have compressed it, and a refused one is not split.
+        limit = largest_batch(config)
+        self._batch = CAUTIOUS_BATCH if limit is None else max(1, min(limit // 2, MOST_BATCH))
         self._oldest = oldest_message(config)
         if self._is_compacted:
             log.warning("topic %s is compacted: in time it keeps only the last event of each producer", to)
-        self._subscription: Subscription = channel.subscribe(start=options.start, name=name)
+        with _past_losses():
+            self._subscription: Subscription = channel.subscribe(start=options.start, name=name)
         self._producer = self._begin(name)
-        self._subscription.position = max(self._subscription.position, self._reached())
+        self._subscription.position = self._reached(self._subscription.position)
         self._subscription.acknowledge()
         self._reader = EventReader(channel, self._subscription.position)
 
@@ -112,7 +125,8 @@ class RelayOut:
         """
         count, backoff = 0, Backoff(_PAUSE, _LONGEST_PAUSE)
         while True:
-            events = self._reader.read(MOST_EVENTS, MOST_BYTES)
+            with _past_losses():
+                events = self._reader.read(MOST_EVENTS, MOST_BYTES)
             if events:
                 self._send(events)
                 count += len(events)
@@ -134,6 +148,7 @@ class RelayOut:
         config = {
             "transactional.id": f"pbio-relay {self._key.decode()}",
             "message.max.bytes": str(MOST_MESSAGE),
+            "batch.size": str(self._batch),
             "linger.ms": "5",
             "partitioner": "murmur2_random",  # as Java's clients: a producer's events stay in one partition
         }
@@ -145,22 +160,16 @@ class RelayOut:
             producer.init_transactions(self._client.timeout)
         return producer
 
-    def _reached(self) -> Position:
-        """The position after the last event that is in Kafka."""
-        found: list[bytes] = []
+    def _reached(self, known: Position) -> Position:
+        """The position after the last event that is in Kafka, or the one that the space knows if that is later.
 
-        def take(message: Any) -> None:
-            if message.key() == self._key and message.value() is not None:
-                found[:] = [message.value()]
-
-        reader = TopicReader(self._client, self._progress)
-        reader.read(take)
-        reader.close()
-        stored = found[0].decode("ascii", "replace") if found else ""
-        if stored.startswith("{"):
-            with suppress(ValueError):  # not a position either, which is reported below
-                RELAY_PROGRESS.version_of(json.loads(stored))
-        position, _, topic_id = stored.partition(" ")
+        An open transaction of any relay hides all later commits. So they are read only if the last position that this
+        relay has sent is ahead of the space, and thus may have been aborted.
+        """
+        last, ends = self._read_progress(None)
+        if _parse_progress(last)[0] > known:
+            last, _ = self._read_progress(ends)
+        position, topic_id = _parse_progress(last)
         if topic_id not in ("", self._topic_id):
             log.warning(
                 "topic %s was created again: it lacks the events before %s, which went to the old topic; "
@@ -168,7 +177,24 @@ class RelayOut:
                 self._to,
                 position,
             )
-        return Position.parse(position) if position else Position(0)
+        return max(known, position)
+
+    def _read_progress(self, committed_before: Mapping[int, int] | None) -> tuple[bytes, dict[int, int]]:
+        """This relay's last message, and by partition the offset after its messages.
+
+        Args:
+            committed_before: such offsets, to read only what is committed; None to read all that was sent.
+        """
+        last, ends = b"", {}
+
+        def take(message: Any) -> None:
+            nonlocal last
+            if message.key() == self._key and message.value() is not None:
+                last, ends[message.partition()] = message.value(), message.offset() + 1
+
+        with closing(TopicReader(self._client, self._progress, only_committed=committed_before is not None)) as reader:
+            reader.read(take, committed_before)
+        return last, ends
 
     def _store_formats(self, formats: set[Format]) -> None:
         """With the channel's steps, also those of evolutions without a transform, which no format of an event has."""
@@ -220,8 +246,7 @@ class RelayOut:
         when, now = event.published if event.event_time is None else event.event_time, time.time_ns() // 1000
         if not 0 <= (now - when) / 1e6 <= self._oldest - self._client.timeout:
             when = now
-        key = None if event.producer is None else event.producer.encode("utf-8", "surrogateescape")
-        values = {"key": key, "value": event.record, "headers": headers, "timestamp": max(0, when // 1000)}
+        values = {"key": _key_of(event), "value": event.record, "headers": headers, "timestamp": max(0, when // 1000)}
         self._put(self._to.topic, delivered, **values)
 
     def _put(self, topic: str, delivered: Any, **message: Any) -> None:
@@ -246,8 +271,34 @@ class RelayOut:
                 return
 
     def _refused(self, events: Sequence[RecordEvent], error: Any) -> PbioError:
-        largest = max(len(event.record) for event in events)
         refused = self._client.failed(f"take events into {self._to.topic!r}", error)
         if error.code() == self._client.kafka.KafkaError.MSG_SIZE_TOO_LARGE:
-            refused.hint = f"a record has {largest} bytes: raise the topic's max.message.bytes above that"
+            largest = max(len(event.record) + len(_key_of(event) or b"") for event in events) + _FRAMING
+            batch = int(to_client(self._client.settings).get("batch.size", self._batch))
+            refused.hint = f"raise the topic's max.message.bytes to {max(largest, batch)}, and start the relay again"
         return refused.at(record=f"events {events[0].position} to {events[-1].position}")
+
+
+@contextmanager
+def _past_losses() -> Iterator[None]:
+    """Give PBIO_EVENTS_GONE a hint for a relay, which has no switch to skip events."""
+    try:
+        yield
+    except PbioError as error:
+        if error.code == "PBIO_EVENTS_GONE":
+            error.hint = Remedy("relay under another {subscriber}: it begins with the first kept event, or at {start}")
+        raise
+
+
+def _key_of(event: RecordEvent) -> bytes | None:
+    return None if event.producer is None else event.producer.encode("utf-8", "surrogateescape")
+
+
+def _parse_progress(value: bytes) -> tuple[Position, str]:
+    """The position in a message of progress, and the ID of its topic, which early releases left out."""
+    stored = value.decode("ascii", "replace")
+    if stored.startswith("{"):
+        with suppress(ValueError):  # not a position either, which is reported below
+            RELAY_PROGRESS.version_of(json.loads(stored))
+    position, _, topic_id = stored.partition(" ")
+    return Position.parse(position) if position else Position(0), topic_id

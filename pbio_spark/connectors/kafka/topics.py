@@ -53,6 +53,11 @@ def oldest_message(config: Mapping[str, Any] | None) -> float:
     return min((int(config[name].value) / 1000 for name in names if name in config), default=float("inf"))
 
 
+def largest_batch(config: Mapping[str, Any] | None) -> int | None:
+    """How many bytes the messages have at most that a producer sends together; None if the brokers do not say."""
+    return None if config is None else int(config["max.message.bytes"].value)
+
+
 def topic_config(client: Client, topic: str) -> Mapping[str, Any] | None:
     """The settings of a topic; None if the brokers do not say."""
     kinds = require("confluent_kafka.admin", "kafka")

@@ -14,9 +14,6 @@ from pbio_spark.storage.backoff import Backoff
 Take = Callable[[Any], None]
 """Gets a message of the client library."""
 
-OPEN_TRANSACTION = 70.0
-"""The seconds after which brokers have ended the transaction of a killed producer, by default."""
-
 
 class TopicReader:
     """Reads all partitions of a topic, each message once over all calls.
@@ -28,11 +25,19 @@ class TopicReader:
         topic: its name.
         forget: called when the topic appears or goes, before any message of a new one is delivered.
         only_committed: leave out aborted transactions, and wait for open ones, which hide all later messages.
+        patience: how many seconds longer than for the brokers it waits for an open transaction.
     """
 
     def __init__(
-        self, client: Client, topic: str, forget: Callable[[], None] = lambda: None, *, only_committed: bool = True
+        self,
+        client: Client,
+        topic: str,
+        forget: Callable[[], None] = lambda: None,
+        *,
+        only_committed: bool = True,
+        patience: float = 0.0,
     ) -> None:
+        self._patience = patience
         self._isolation = "read_committed" if only_committed else "read_uncommitted"
         self._client = client
         self._topic = topic
@@ -142,7 +147,7 @@ class TopicReader:
             if message is None:
                 if hidden is None and time.monotonic() > deadline:
                     raise self._client.failed(f"read topic {self._topic!r}", "no answer in time")
-                if hidden is not None and time.monotonic() > deadline + OPEN_TRANSACTION:
+                if hidden is not None and time.monotonic() > deadline + self._patience:
                     raise self._still_open(hidden)
                 continue
             error = message.error()

@@ -53,6 +53,9 @@ MOST_MESSAGE = 1 << 28
 MOST_BATCH, CAUTIOUS_BATCH = 1_000_000, 16_384
 """The bytes of a batch of messages: librdkafka's default, and Java's, for a topic that does not show its limit."""
 
+OPEN_TRANSACTION = 70.0
+"""The seconds after which brokers have ended the transaction of a killed relay, by default."""
+
 _FRAMING = 256
 """More than the bytes of a batch of one message, besides its key and its record."""
 
@@ -192,7 +195,9 @@ class RelayOut:
             if message.key() == self._key and message.value() is not None:
                 last, ends[message.partition()] = message.value(), message.offset() + 1
 
-        with closing(TopicReader(self._client, self._progress, only_committed=committed_before is not None)) as reader:
+        only_committed = committed_before is not None
+        reader = TopicReader(self._client, self._progress, only_committed=only_committed, patience=OPEN_TRANSACTION)
+        with closing(reader):
             reader.read(take, committed_before)
         return last, ends
 

@@ -89,7 +89,7 @@ class Relays:
 
 
 def test_a_killed_relay_keeps_no_other_waiting(space, broker, topic, monkeypatch):
-    monkeypatch.setattr("pbio_spark.connectors.kafka.log_reader.OPEN_TRANSACTION", 0)  # any wait would be an error
+    monkeypatch.setattr("pbio_spark.connectors.kafka.outward.OPEN_TRANSACTION", 0)  # any wait would be an error
     relays = Relays(space, broker, topic)
     relays.channel.submit({"n": 1})
     relays.kill("earlier", commits=False)
@@ -108,7 +108,7 @@ def test_a_relay_that_was_killed_too_waits_for_the_earlier_transaction(space, br
     relays.kill("second", commits=commits)
     if commits:
         with monkeypatch.context() as patch:
-            patch.setattr("pbio_spark.connectors.kafka.log_reader.OPEN_TRANSACTION", -1.5)
+            patch.setattr("pbio_spark.connectors.kafka.outward.OPEN_TRANSACTION", -1.5)
             with pytest.raises(PbioError, match=r"\[PBIO_KAFKA\](.|\n)*start the killed relay"):
                 relays.start("second", brief)
     restart = threading.Timer(0 if commits else 3, relays.run, ["first"])  # later than a call may wait

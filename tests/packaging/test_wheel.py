@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import tomllib
 
 import pytest
@@ -41,6 +42,11 @@ def test_hints_install_what_the_extras_do() -> None:
         if name != "test"
     }
     assert for_this_python == EXTRAS
+
+
+def test_the_manual_names_the_versions_that_the_extras_require() -> None:
+    named = re.findall(r"'([\w-]+>=[\d.]+)'", (ROOT / "docs/reference/operating.md").read_text("utf-8"))
+    assert named == [library for extra in ("s3", "azure", "gcs", "hdfs") for library in EXTRAS[extra]]
 
 
 def applies(requirement: Requirement) -> bool:

@@ -7,6 +7,7 @@ import pytest
 from gcsfs.extended_gcsfs import BucketLayout, CachingTier, ExtendedGcsFileSystem, NamespaceLayout, StorageClass
 
 import pbio_spark as pbio
+from tests.spark.follow.test_indexed import Query
 from tests.storage.mock_gcs import StoredObject, serving
 from tests.storage.watched import file_of
 
@@ -59,6 +60,18 @@ def test_an_object_is_read_beyond_the_size_in_its_metadata(gcs, options, use_lay
     assert (read("logs", options), read("logs/b.ffs", options)) == ([0, 1, 2], [1, 2])
     gcs.objects["logs/b.ffs"].data = file_of(1, 2, 3)
     assert read("logs", options) == [0, 1, 2, 3]
+
+
+def test_a_stream_follows_an_object_that_grows(gcs, options, use_layout, tmp_path):
+    use_layout(ZONAL)
+    gcs.objects["logs/a.ffs"] = stored = StoredObject(b"", {"storageClass": "RAPID", "size": "0"})
+    query = Query("gs://bucket/logs", **options)
+    with pbio.open_writer(local := tmp_path / "a.ffs", ROW) as writer:
+        for n in range(3):
+            writer.write({"n": n})
+            writer.flush()
+            stored.data = local.read_bytes()
+            assert query.run() == [n]
 
 
 def test_an_object_whose_size_gcsfs_does_not_ask_for_is_an_error(gcs, options, use_layout):

@@ -291,7 +291,7 @@ def _past_losses() -> Iterator[None]:
         yield
     except PbioError as error:
         if error.code == "PBIO_EVENTS_GONE":
-            error.hint = Remedy("relay under another {subscriber}: it begins with the first kept event, or at {start}")
+            error.hint = Remedy("relay under another {subscriber}, which by default begins with the first kept event")
         raise
 
 

@@ -89,7 +89,7 @@ CODES: dict[str, str] = {
     "PBIO_MISSING_EXTRA": "A function needs a library that comes with an optional extra of this package.",
     # channels
     "PBIO_BAD_LOG": "A file of a channel space or a write's receipt is corrupt, missing or out of place.",
-    "PBIO_CANNOT_CREATE": "The file system cannot create a file only if it is new, as channels and streams need.",
+    "PBIO_CANNOT_CREATE": "The store cannot create a file whole, or only if it is new, as channels and streams need.",
     "PBIO_CANNOT_EVOLVE": "A new type would not serve an event, a derived channel or an earlier type of a channel.",
     "PBIO_CHANNEL_EXISTS": "A channel with that name already exists.",
     "PBIO_EVENTS_GONE": "A subscriber lacks events: they were removed or dropped, or its code could not read them.",

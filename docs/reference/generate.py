@@ -427,8 +427,10 @@ one with a character that ISO-8859-1 lacks, and those of a `modulator`; these st
 Programs, types, configurations and JSON lines are UTF-8 with or without a byte order mark, or UTF-16 or UTF-32 with
 one, and may have any line ends. Other encodings are refused. Their sizes have [limits](limits.md#text).
 
-`pbio convert` warns about text in CSV that a spreadsheet would take as a formula; `--guard-formulas` puts `'` before
-it. JSON output escapes control characters."""
+In CSV, text that a spreadsheet would run is `PBIO_FORMULA`, also in the name of a column: it begins with `=`, `+`, `-`,
+`@`, a tab or a carriage return, and is more than a number or a sign. `pbio convert --guard-formulas` puts `'` before
+all text that begins so, which changes values such as `+49 30`. `--no-guard-formulas` writes it as it is. Columns of
+numbers never change. JSON output escapes control characters."""
 
 
 NAMES = """\

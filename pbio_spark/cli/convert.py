@@ -79,7 +79,11 @@ OutputPath = Annotated[
     typer.Option("--output", "-o", metavar="PATH", help="The file to write; with --to pbio, FOLDER/ is a new folder."),
 ]
 GuardFormulas = Annotated[
-    bool, typer.Option("--guard-formulas", help="In CSV, put ' before text that a spreadsheet would take as a formula.")
+    bool | None,
+    typer.Option(
+        "--guard-formulas/--no-guard-formulas",
+        help="In CSV, put ' before text that a spreadsheet would run, or write it as it is; by default it is an error.",
+    ),
 ]
 UnsignedLongAs = Annotated[
     str | None,
@@ -106,7 +110,7 @@ def convert(
     like: LikeFile = None,
     nulls: NullsOption = None,
     null_value: NullValueText = None,
-    guard_formulas: GuardFormulas = False,
+    guard_formulas: GuardFormulas = None,
     skip_bad: SkipBad = False,
     all_names: AllNames = False,
     unsigned_long_as: UnsignedLongAs = None,
@@ -136,8 +140,8 @@ def convert(
       pbio convert small.jsonl -o small.ffs --type '{"small": {"n": "int", "at": "timestamp"}}'
     """
     kind = target_of(output, to or (FileKind.PARQUET if all_names else None))
-    if guard_formulas and kind is not FileKind.CSV:
-        raise typer.BadParameter("--guard-formulas is for CSV")
+    if guard_formulas is not None and kind is not FileKind.CSV:
+        raise typer.BadParameter(f"--{'' if guard_formulas else 'no-'}guard-formulas is for CSV")
     matches = [match for path in files for match in expand_glob(path)]
     source = _find_source(paths := matches if query else list(expand(matches)), kind, output)
     _check_flags(source, query, unsigned_long_as, type_, like, nulls, null_value)
@@ -162,7 +166,7 @@ def _convert_records(
     kind: FileKind,
     query: TableFlags,
     skip_bad: bool,
-    guard_formulas: bool,
+    guard_formulas: bool | None,
     options: dict[str, Any],
 ) -> tuple[int, str]:
     """Returns the number of rows, and in words what they are."""
@@ -268,7 +272,7 @@ def _find_source(paths: Sequence[str], kind: FileKind, output: str) -> FileKind:
     return source
 
 
-def _write(table: TableQuery, partial: str, kind: FileKind, guards: bool) -> int:
+def _write(table: TableQuery, partial: str, kind: FileKind, guards: bool | None) -> int:
     """Write a table. Returns the number of its rows."""
     scan = table.scan()
     types = _list_types(table) if kind is FileKind.CSV else ()

@@ -24,7 +24,7 @@ class HintingCommand(TyperCommand):
 
     def spell_option(self, option: str) -> str | None:
         """The flag for an option, such as --reader-format for readerFormat; None if the command has none."""
-        flags = {flag for parameter in self.params for flag in parameter.opts}
+        flags = {flag for parameter in self.params for flag in (*parameter.opts, *parameter.secondary_opts)}
         if "--option" in flags:  # It takes the options of its data source by their names.
             return None if option == "schema" else option
         if option == "strict":

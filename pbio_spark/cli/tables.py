@@ -10,6 +10,7 @@ from functools import partial
 from pathlib import PurePath
 from typing import TYPE_CHECKING, Any, BinaryIO, Protocol
 
+from ecode.support.remedies import Remedy
 from ecode.support.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.codecs import without_codec_suffix
@@ -47,6 +48,12 @@ ROW_GROUP = 8 << 20
 """About how many bytes of columns make a row group."""
 
 _FORMULA = r"^(\s*[=+@-]|[\t\r])"
+_SIGNED = r"^ *[+-]((\d+\.?\d*|\.\d+)([eE][+-]?\d+)?)?$"
+"""Text that begins like a formula, but has nothing to run: a number, or a sign alone."""
+_DECIDE = Remedy(
+    "{guardFormulas} puts ' before such text, which changes values such as +49 30; {noGuardFormulas} writes it as it "
+    "is, for a file that only programs read"
+)
 
 
 class TableWriter(Protocol):
@@ -68,13 +75,13 @@ def target_of(path: str, said: FileKind | None) -> FileKind:
 
 @contextmanager
 def table_writer(
-    path: str, target: FileKind, schema: pa.Schema, *, guards: bool = False, types: Sequence[Record] = ()
+    path: str, target: FileKind, schema: pa.Schema, *, guards: bool | None = None, types: Sequence[Record] = ()
 ) -> Iterator[TableWriter]:
-    """A writer of columns to a new file; with `guards`, formulas in CSV become text.
+    """A writer of columns to a new file; with `guards`, formulas in CSV become text, and if it is False they stay.
 
     `types` are those of the records, which tell CSV the sizes of arrays.
 
-    Raises PBIO_UNSUPPORTED_TYPE for columns that such a file cannot hold.
+    Raises PBIO_UNSUPPORTED_TYPE for columns that such a file cannot hold, and PBIO_FORMULA if `guards` is None.
     """
     import pyarrow as pa
 
@@ -97,9 +104,6 @@ def table_writer(
             except PbioError as error:
                 raise error.at(file=path.removesuffix(".partial")) from None
             yield csv
-        if csv.formulas and not guards:
-            what = f"cells that a spreadsheet would take as formulas: {csv.formulas}"
-            print(f"warning: {what}; --guard-formulas puts ' before them", file=sys.stderr)
     else:
         with open(path, "w", encoding="utf-8") as lines:
             yield _Lines(lines)
@@ -139,18 +143,19 @@ class _RowGroups:
 
 
 class _Csv:
-    """Writes CSV, with bytes in hexadecimal, and counts the cells that begin like formulas."""
+    """Writes CSV, with bytes in hexadecimal, and guards or refuses text that a spreadsheet would run."""
 
-    def __init__(self, file: BinaryIO, schema: pa.Schema, guards: bool, types: Sequence[Record]) -> None:
+    def __init__(self, file: BinaryIO, schema: pa.Schema, guards: bool | None, types: Sequence[Record]) -> None:
         import pyarrow as pa
         from pyarrow import csv
 
         from pbio_spark.cli.flatten import flatten
 
-        self._file, self._guards, self.formulas = file, guards, 0
+        self._file, self._guards, self._rows = file, guards, 0
+        self._target = file.name.removesuffix(".partial")
         self._flatten = partial(flatten, types=types)
         schema = self._flatten(pa.RecordBatch.from_pylist([], schema)).schema
-        names = self._cells(pa.array(schema.names), "").to_pylist()
+        names = self._guard(pa.array(schema.names), None).to_pylist()
         csv.write_csv(schema.empty_table().rename_columns(names), file)
 
     def write_batch(self, batch: pa.RecordBatch) -> None:
@@ -161,10 +166,10 @@ class _Csv:
         names = batch.schema.names
         cells = pa.RecordBatch.from_arrays(list(map(self._cells, batch.columns, names)), names)
         csv.write_csv(cells, self._file, csv.WriteOptions(include_header=False))
+        self._rows += batch.num_rows
 
     def _cells(self, column: pa.Array, name: str) -> pa.Array:
         import pyarrow as pa
-        import pyarrow.compute as pc
 
         from pbio_spark.engine.values.python_rows import check_years
         from pbio_spark.engine.values.rules import value_to_json
@@ -172,11 +177,25 @@ class _Csv:
         check_years(column, name)
         if pa.types.is_binary(column.type):
             return pa.array(value_to_json(column.to_pylist()), pa.string())
-        if not pa.types.is_string(column.type):
-            return column
-        is_formula = pc.match_substring_regex(column, _FORMULA)
-        self.formulas += is_formula.true_count
-        return pc.if_else(is_formula, pc.binary_join_element_wise("'", column, ""), column) if self._guards else column
+        return self._guard(column, name) if pa.types.is_string(column.type) else column
+
+    def _guard(self, texts: pa.Array, name: str | None) -> pa.Array:
+        """The cells of the column of a name, or of the header. Raises PBIO_FORMULA."""
+        import pyarrow.compute as pc
+
+        if self._guards is False:
+            return texts
+        is_formula = pc.match_substring_regex(texts, _FORMULA)
+        if not is_formula.true_count:
+            return texts
+        if self._guards:
+            return pc.if_else(is_formula, pc.binary_join_element_wise("'", texts, ""), texts)
+        index = pc.index(pc.and_not(is_formula, pc.match_substring_regex(texts, _SIGNED)), True).as_py()
+        if index < 0:
+            return texts
+        reason = f"a spreadsheet would run the text {texts[index].as_py()[:40]!r} as a formula"
+        error = PbioError("PBIO_FORMULA", reason, file=self._target, field=name, hint=_DECIDE)
+        raise error.at(record="the header" if name is None else self._rows + index)
 
 
 class _Lines:

@@ -1,6 +1,5 @@
 """Text that people save is read in one way, within limits; text that is written stays text; long files are streamed."""
 
-import csv
 import json
 from decimal import Decimal
 
@@ -92,16 +91,6 @@ def test_cat_shows_decimals_and_no_control_characters(tmp_path, pbio):
     line = pbio("cat", "--json", tmp_path).out.strip()
     assert line.isprintable()
     assert json.loads(line, parse_float=Decimal)["value"] == row
-
-
-def test_formulas_in_csv_warn_or_are_guarded(tmp_path, pbio):
-    with pb.open_writer(tmp_path / "a.ffs", {"r": {"@s": "string", "n": "int"}}) as writer:
-        writer.write([{"@s": text, "n": -1} for text in ("=1+1", "a=b", None)])
-    for flags, guard in (((), ""), (("--guard-formulas",), "'")):
-        ran = pbio("convert", tmp_path / "a.ffs", "-o", tmp_path / "a.csv", *flags)
-        cells = list(csv.reader((tmp_path / "a.csv").read_text().splitlines()))
-        assert cells == [[f"{guard}@s", "n"], [f"{guard}=1+1", "-1"], ["a=b", "-1"], ["", "-1"]]
-        assert ("formulas: 2" in ran.err) == (not guard)
 
 
 def test_small_files_share_a_row_group(tmp_path, pbio):

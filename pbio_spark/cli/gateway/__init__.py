@@ -111,7 +111,7 @@ def serve(
     ] = None,
 ) -> None:
     """Publish what other programs send, and let them subscribe, until SIGINT, SIGTERM or SIGHUP. Without HOST,
-    only this machine can connect.
+    only this machine can connect. Beyond that, --config must say who may publish.
 
     \b
     Example:

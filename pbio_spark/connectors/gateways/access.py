@@ -14,7 +14,8 @@ class Access:
     """The section `[access]`: peers by the common name of their certificate, their address or network, or `*` for all.
 
     Attributes:
-        publish: who may publish events.
+        publish: who may publish events. If that is not said, all may, and a server then keeps to loopback unless it
+            wants certificates.
         code: who may give E-code: a `Filter`, or a format that carries transforms.
         parameters: who may change the parameters of derived channels.
 
@@ -25,16 +26,17 @@ class Access:
     False
     """
 
-    publish: tuple[str, ...] = ("*",)
+    publish: tuple[str, ...] | None = None
     code: tuple[str, ...] = ("*",)
     parameters: tuple[str, ...] = ("*",)
 
     def allows(self, right: Right, host: str, certified: str) -> bool:
         """Whether a peer has a right; `certified` is the name in its certificate, or empty."""
-        return any(_names(entry, host, certified) for entry in getattr(self, right))
+        entries = getattr(self, right)
+        return entries is None or any(_names(entry, host, certified) for entry in entries)
 
 
-OPEN = Access()
+UNSAID = Access()
 
 
 def _names(entry: str, host: str, certified: str) -> bool:

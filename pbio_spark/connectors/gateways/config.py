@@ -17,7 +17,7 @@ import msgspec
 
 from ecode.support.suggest import suggest_names
 from pbio_spark.base.errors import PathNotFoundError, PbioError
-from pbio_spark.connectors.gateways.access import OPEN, Access
+from pbio_spark.connectors.gateways.access import UNSAID, Access
 from pbio_spark.connectors.gateways.evpath.settings import Stone, ThinSettings
 from pbio_spark.connectors.gateways.grid import GridSettings
 from pbio_spark.connectors.gateways.limits import GatewayLimits
@@ -73,7 +73,7 @@ class Config:
     tls: Tls | None = None
     evpath: ThinSettings = ThinSettings()  # noqa: RUF009 - nor does this
     grid: GridSettings = GridSettings()  # noqa: RUF009 - nor this
-    access: Access = OPEN
+    access: Access = UNSAID
 
 
 def read_config(path: str) -> Config:

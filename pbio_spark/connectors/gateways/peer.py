@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.connectors.gateways.access import OPEN, Access, Right
+from pbio_spark.connectors.gateways.access import UNSAID, Access, Right
 from pbio_spark.connectors.gateways.arrival import check_sound, keep_alive, unconfirmed
 from pbio_spark.connectors.gateways.limits import ByteBudget, GatewayLimits
 from pbio_spark.connectors.gateways.text import address_to_text, system_reason
@@ -36,7 +36,7 @@ class Peer:
         number: int = 0,
         stopping: asyncio.Event | None = None,
         room: ByteBudget | None = None,
-        access: Access = OPEN,
+        access: Access = UNSAID,
     ) -> None:
         place = writer.get_extra_info("peername") or ("?", 0)
         self.number = number

@@ -14,8 +14,9 @@ from functools import partial
 from itertools import count
 from typing import Protocol, Self, cast
 
+from ecode.support.remedies import Remedy
 from pbio_spark.base.errors import PbioError
-from pbio_spark.connectors.gateways.access import OPEN, Access
+from pbio_spark.connectors.gateways.access import UNSAID, Access
 from pbio_spark.connectors.gateways.limits import ByteBudget, GatewayLimits
 from pbio_spark.connectors.gateways.monitoring import CONNECTIONS, REFUSALS, Refusals
 from pbio_spark.connectors.gateways.peer import Peer
@@ -65,6 +66,30 @@ class Listener:
     port: int
 
 
+def wants_certificates(tls: ssl.SSLContext | None) -> bool:
+    """Whether only peers with a certificate can connect."""
+    return tls is not None and tls.verify_mode is ssl.CERT_REQUIRED
+
+
+def _check_loopback(listener: Listener) -> None:
+    half, host, port = listener.half, listener.host, listener.port
+    try:
+        if is_loopback(host):
+            return
+    except OSError as error:
+        raise not_listening(host, port, half.name, error) from None
+    raise PbioError(
+        "PBIO_OPEN_GATEWAY",
+        f"{half.name} would listen beyond loopback, and nothing says who may publish",
+        file=address_to_text(host, port),
+        hint=Remedy(
+            'in {}, name the peers, as in `access.publish = ["10.1.0.0/16"]`, or require certificates with '
+            '[tls] clients; `access.publish = ["*"]` lets anyone publish',
+            Remedy("the configuration whose `access` the Server gets", shell="the file for --config"),
+        ),
+    )
+
+
 class Server:
     """Serves some halves, until it is stopped. A context manager, for programs that do other things meanwhile.
 
@@ -77,8 +102,12 @@ class Server:
         listeners: Sequence[Listener],
         limits: GatewayLimits | None = None,
         tls: ssl.SSLContext | None = None,
-        access: Access = OPEN,
+        access: Access = UNSAID,
     ) -> None:
+        """Raises PBIO_OPEN_GATEWAY for a listener beyond loopback, unless `access` or `tls` says who may publish."""
+        if access.publish is None and not wants_certificates(tls):
+            for one in listeners:
+                _check_loopback(one)
         self.addresses: dict[str, tuple[str, int]] = {}
         self._listeners = listeners
         self._limits = limits or GatewayLimits()
@@ -157,9 +186,6 @@ class Server:
         await half.start(place)
         await server.start_serving()
         log.info("%s: listening on %s", half.name, place)
-        is_open = self._tls is None or self._tls.verify_mode is not ssl.CERT_REQUIRED
-        if is_open and not is_loopback(bound[0]):
-            log.warning("%s: anyone who reaches %s may connect; [tls] clients says who may", half.name, place)
 
     async def _connected(
         self, half: ProtocolHandler, reader: asyncio.StreamReader, writer: asyncio.StreamWriter

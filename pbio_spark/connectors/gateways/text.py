@@ -51,11 +51,13 @@ def not_listening(host: str, port: int, what: str, error: OSError) -> PbioError:
 
 
 def is_loopback(host: str) -> bool:
-    """Whether only this machine reaches an address."""
-    try:
-        return ip_address(host).is_loopback
-    except ValueError:
-        return host == "localhost"
+    """Whether only this machine reaches all that a server would bind for a host. Raises OSError for an unknown name.
+
+    >>> is_loopback("127.1"), is_loopback("0"), is_loopback("")
+    (True, False, False)
+    """
+    found = socket.getaddrinfo(host or None, 0, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
+    return all(ip_address(address[0]).is_loopback for *_, address in found)
 
 
 def is_wildcard(host: str) -> bool:

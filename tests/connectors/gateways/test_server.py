@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import re
 import resource
 import signal
 import socket
@@ -19,7 +20,7 @@ import pytest
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace
-from pbio_spark.connectors.gateways.config import Tls
+from pbio_spark.connectors.gateways.config import Tls, text_to_config
 from pbio_spark.connectors.gateways.evpath import ThinGateway, ThinSettings
 from pbio_spark.connectors.gateways.limits import GatewayLimits
 from pbio_spark.connectors.gateways.peer import Peer
@@ -141,13 +142,13 @@ def test_a_port_that_is_taken_is_an_error_and_then_nothing_listens() -> None:
     assert stopped == 1
 
 
-def test_an_address_that_others_reach_is_warned_of(caplog: pytest.LogCaptureFixture) -> None:
-    async def run() -> None:
-        async with Server([Listener(Half(echo), "0.0.0.0", 0)]):
-            pass
-
-    asyncio.run(run())
-    assert "anyone who reaches 0.0.0.0:" in caplog.text
+@pytest.mark.parametrize("host", ["0.0.0.0", "::", "", "0", "192.0.2.1"])
+def test_an_address_that_others_reach_needs_a_word_on_who_may_publish(host: str) -> None:
+    listeners = [Listener(Half(echo), "127.0.0.1", 0), Listener(Half(echo), host, 0)]
+    with pytest.raises(PbioError, match="PBIO_OPEN_GATEWAY") as raised:
+        Server(listeners)
+    config = text_to_config(re.findall(r"`(access\..*?)`", raised.value.hint or "")[0])
+    assert Server(listeners, access=config.access).addresses == {}
 
 
 def test_only_clients_with_a_certificate_get_in_and_its_name_is_that_of_the_producer(
@@ -213,23 +214,6 @@ def has_ipv6() -> bool:
     except OSError:
         return False
     return True
-
-
-def test_a_port_that_anyone_may_use_is_logged(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
-    certificate(tmp_path, "gateway", certificate(tmp_path, "authority"))
-    paths = [str(tmp_path / name) for name in ("gateway.pem", "gateway.key", "authority.pem")]
-
-    async def listen(tls: Tls | None) -> None:
-        async with Server([Listener(Half(nothing), "0.0.0.0", 0)], tls=None if tls is None else tls.context()):
-            pass
-
-    async def nothing(peer: Peer) -> None:
-        await peer.close()
-
-    for tls, is_open in ((None, True), (Tls(paths[0], paths[1]), True), (Tls(*paths), False)):
-        caplog.clear()
-        asyncio.run(listen(tls))
-        assert ("anyone who reaches 0.0.0.0" in caplog.text) == is_open
 
 
 @pytest.mark.more

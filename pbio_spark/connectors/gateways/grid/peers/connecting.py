@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 
 from pbio_spark.base.errors import PbioError
+from pbio_spark.connectors.gateways.access import Access
 from pbio_spark.connectors.gateways.grid.peers.answers import Role
 from pbio_spark.connectors.gateways.grid.peers.session import Session
 from pbio_spark.connectors.gateways.limits import GatewayLimits
 from pbio_spark.connectors.gateways.peer import Peer
-from pbio_spark.connectors.gateways.server import Listener, Server
-from pbio_spark.connectors.gateways.text import address_to_text, system_reason, to_address
+from pbio_spark.connectors.gateways.server import Listener, Server, wants_certificates
+from pbio_spark.connectors.gateways.text import address_to_text, is_loopback, system_reason, to_address
+
+log = logging.getLogger("pbio_spark.gateways")
 
 CONNECT_TIME = 30.0
 """Seconds after which connecting has failed."""
@@ -93,5 +97,9 @@ async def listening(
     address: str, role: Role, limits: GatewayLimits | None, tls: ssl.SSLContext | None
 ) -> AsyncIterator[str]:
     """Listen on `HOST:PORT` and return the address; port 0 takes any free port. Raises PBIO_NOT_LISTENING."""
-    async with Server([Listener(_Half(role), *to_address(address))], limits, tls) as server:
-        yield address_to_text(*server.addresses["grid"])
+    async with Server([Listener(_Half(role), *to_address(address))], limits, tls, Access(publish=())) as server:
+        host, port = server.addresses["grid"]
+        place = address_to_text(host, port)
+        if not wants_certificates(tls) and not is_loopback(host):
+            log.warning("grid: anyone who reaches %s may connect; tls= can require certificates", place)
+        yield place

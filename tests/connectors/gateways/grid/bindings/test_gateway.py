@@ -19,7 +19,6 @@ from pbio_spark.connectors.gateways.grid import (
     GridSettings,
     gateways,
 )
-from pbio_spark.connectors.gateways.server import Listener, Server
 from tests.connectors.gateways.grid.samples import LOAD, NAME, TIME, TYPES, VALUES
 from tests.connectors.gateways.grid.spaces import (
     all_of,
@@ -307,10 +306,12 @@ def test_the_directory_has_an_address_that_others_can_use(
 
     async def main() -> None:
         gateway = GridGateway(space, GridSettings(advertise=advertise))
-        async with Server([Listener(gateway, host, 0)]) as server:
-            port = server.addresses["grid"][1]
-            expected = [] if entered is None else [entered.format(port=port)]
+        await gateway.start(f"{host}:7")
+        try:
+            expected = [] if entered is None else [entered.format(port=7)]
             assert [entry.address for entry in gateways(space)] == expected
+        finally:
+            await gateway.stop()
 
     asyncio.run(main())
     assert ("[grid] advertise" in caplog.text) == (entered is None)

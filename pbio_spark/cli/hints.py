@@ -11,7 +11,12 @@ from ecode.support.remedies import EntryOptions
 from pbio_spark.base.doubts import STRICT_VARIABLE
 from pbio_spark.base.remedies import hints_for
 
-_OTHER_FLAGS = {"formatName": "--name", "recursiveFieldMaxDepth": "--depth", "mode=DROPMALFORMED": "--skip-bad"}
+_OTHER_FLAGS = {
+    "formatName": "--name",
+    "recursiveFieldMaxDepth": "--depth",
+    "mode=DROPMALFORMED": "--skip-bad",
+    "subscription_id": "--producer",
+}
 """The flags that are not named after their options."""
 
 

@@ -85,7 +85,10 @@ def test_each_template_is_a_literal_with_known_options_and_all_its_values():
                 remedy = Remedy(template.value, *["\0"] * len(values))
                 assert remedy.count("\0") == len(values), (path, node.lineno)
                 named.update(remedy.options)
-    assert named - OPTIONS == {"schema", "state", "fail_on_loss", "mode=DROPMALFORMED"}
+    assert named - OPTIONS == {
+        *("schema", "state", "fail_on_loss", "mode=DROPMALFORMED"),
+        *("guardFormulas", "noGuardFormulas", "subscription_id"),
+    }
 
 
 @pytest.fixture

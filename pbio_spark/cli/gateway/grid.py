@@ -151,9 +151,9 @@ def publish(
 ) -> None:
     """Send the rows of JSON lines as events to a consumer, such as an archive. - means standard input.
 
-    Each row has a TimeStamp, such as 2000-11-09T21:51:45Z or now, unless --now is given. With --sequence, an archive
-    leaves out events that it has from the same producer; without --producer, that is HOST/1 for all programs of this
-    host. Files that are each numbered from 0 need a producer each. Exit code 1 if events were refused.
+    Each row has a TimeStamp, such as 2000-11-09T21:51:45Z or now, unless --now is given. With --sequence, which
+    needs --producer, an archive leaves out events that it has from the same producer.
+    Files that are each numbered from 0 need a producer each. Exit code 1 if events were refused.
 
     \b
     Examples:

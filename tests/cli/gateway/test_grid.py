@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import shlex
 import socket
 import threading
 from collections.abc import Callable, Iterator
@@ -89,8 +90,11 @@ def test_numbers_that_are_known_already_are_a_warning_with_the_producer(
 ) -> None:
     first, second = lines(tmp_path, ROW), lines(tmp_path, {**ROW, "Load1": 8.0}, name="second.jsonl")
     begin = ("gateway", "publish", gateway.address, NAME)
-    assert pbio(*begin, first, "--sequence", "0").err == ""
-    ran = pbio(*begin, second, "--sequence", "0")
+    ran = pbio(*begin, first, "--sequence", "0")
+    assert (ran.code, ran.err.split()[0], loads_in(gateway.space)) == (1, "[PBIO_UNNAMED_PRODUCER]", [])
+    earlier = shlex.split(ran.err.splitlines()[-1])[-1]
+    assert pbio(*begin, first, "--sequence", "0", earlier).err == ""
+    ran = pbio(*begin, second, "--sequence", "0", earlier)
     assert ran.code == 0
     assert ran.err.startswith("warning: 1 event was not published: the producer '127.0.0.1/1' has published events")
     assert "give another --producer" in ran.err

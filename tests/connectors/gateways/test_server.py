@@ -20,6 +20,7 @@ import pytest
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace
+from pbio_spark.connectors.gateways.access import Access
 from pbio_spark.connectors.gateways.config import Tls, text_to_config
 from pbio_spark.connectors.gateways.evpath import ThinGateway, ThinSettings
 from pbio_spark.connectors.gateways.limits import GatewayLimits
@@ -260,7 +261,7 @@ def test_a_thousand_idle_connections_keep_no_other_from_sending(tmp_path: Path) 
 @pytest.mark.parametrize("host", ["192.0.2.1", "no-host.invalid"])
 def test_a_host_that_is_not_this_machine_is_an_error_with_a_hint(host: str) -> None:
     async def run() -> None:
-        await Server([Listener(Half(echo), host, 0)]).start()
+        await Server([Listener(Half(echo), host, 0)], access=Access(publish=())).start()
 
     with pytest.raises(PbioError, match="PBIO_NOT_LISTENING") as raised:
         asyncio.run(run())

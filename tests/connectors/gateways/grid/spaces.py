@@ -50,7 +50,7 @@ async def hand_over(address: str, loads: Sequence[float], first: int | None = 0,
     """Have an archive take events; returns its final message."""
     producer = GridProducer({name: LOAD})
     async with await producer.connect(address) as connection:
-        subscription = await connection.subscribe(name)
+        subscription = await connection.subscribe(name, subscription_id="1")
         for number, load in enumerate(loads):
             sequence = None if first is None else first + number
             await producer.publish(name, {**VALUES, "Load1": float(load)}, sequence=sequence)

@@ -12,9 +12,11 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Self
 
+from ecode.support.remedies import Remedy
 from ecode.support.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.keywords import check_keywords
+from pbio_spark.base.remedies import PYTHON, hints_for, spell_hint
 from pbio_spark.connectors.gateways.grid.peers.answers import Role, none_yet
 from pbio_spark.connectors.gateways.grid.peers.connecting import Connection, connect, listening
 from pbio_spark.connectors.gateways.grid.peers.events import to_name
@@ -53,6 +55,7 @@ class _Wish:
         period: seconds in which at most one event is sent, the last one; 0 for all.
         count: how many events are left to be sent; None for any number.
         held: an event that waits for its time, and the task that sends it.
+        is_unnamed: whether the producer began the subscription under an ID that any other program would make too.
     """
 
     period: float = 0.0
@@ -60,6 +63,22 @@ class _Wish:
     sent: float = float("-inf")
     held: str | None = None
     timer: asyncio.Task[None] | None = None
+    is_unnamed: bool = False
+
+
+def _refuse_numbers(session: Session, outgoing: Outgoing) -> PbioError:
+    reason = (
+        "the events have sequence numbers, but their producer has no name: an archive would take all programs of this "
+        "host for one, and drop events"
+    )
+    hint = Remedy(
+        "give each program a name of its own, as in {subscription_id}={}; one that has numbered events without a name "
+        'goes on with {subscription_id}="{}"',
+        "probe",
+        outgoing.own,
+    )
+    with hints_for(PYTHON):
+        return PbioError("PBIO_UNNAMED_PRODUCER", reason, file=session.link.address, hint=spell_hint(hint))
 
 
 class GridProducer:
@@ -141,10 +160,15 @@ class GridProducer:
 
         Raises:
             PbioError: PBIO_UNKNOWN_COLUMN, PBIO_BAD_VALUE, PBIO_CANNOT_BE_NULL; nothing is sent. PBIO_REFUSED for an
-                event that this producer does not have.
+                event that this producer does not have. PBIO_UNNAMED_PRODUCER for a `sequence`, if the producer has
+                begun a subscription without a `subscription_id`.
         """
         wanted = to_name(name, namespace)
         writer = self._writer(wanted)
+        if sequence is not None:
+            for session, outgoing in self._subscriptions[wanted]:
+                if outgoing.context.is_unnamed:
+                    raise _refuse_numbers(session, outgoing)
         if time is None and values.get("TimeStamp") is None:
             time = datetime.now(UTC)
         text = writer.write(values, time, sequence)
@@ -274,8 +298,8 @@ class ProducerConnection:
 
         Args:
             name, parameters, namespace: as for `GridConsumer.subscribe`.
-            subscription_id: by which an archive knows the producer again; a producer that comes back, and repeats
-                numbered events, gives the same one.
+            subscription_id: by which an archive tells the producer from others of its host. Numbered events need one,
+                and a producer that comes back gives the same.
 
         Raises PBIO_REFUSED, PBIO_NO_REPLY, PBIO_DISCONNECTED; PBIO_BAD_OPTION for an ID that is in use.
         """
@@ -288,6 +312,7 @@ class ProducerConnection:
                 f"a subscription cannot have the ID {subscription_id!r} now",
                 hint="give an ID that is not empty and that no other subscription of this connection uses",
             )
+        wish.is_unnamed = subscription_id is None
         outgoing = Outgoing(wanted, subscription_id or session.new_id(), context=wish)
         await session.subscribe(outgoing, asked)
         self._producer._begin(session, outgoing)

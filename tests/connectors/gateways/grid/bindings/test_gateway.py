@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import re
+from ast import literal_eval
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -94,7 +96,7 @@ def test_events_that_do_not_suit_the_channel_are_left_out_and_that_is_said(tmp_p
     async def main() -> str | None:
         producer = GridProducer({NAME: other})
         async with serving(space, archive="*") as address, await producer.connect(address) as connection:
-            subscription = await connection.subscribe(NAME)
+            subscription = await connection.subscribe(NAME, subscription_id="1")
             for number, load in enumerate(("0", "x", "2", "3")):
                 values = {**VALUES, "Load1": load, "More": 1, "HostName": None if number == 3 else "h"}
                 await producer.publish(NAME, values, sequence=5 if number == 3 else number)
@@ -117,7 +119,7 @@ def test_what_only_publishing_finds_is_left_out_too(tmp_path: Path) -> None:
         async with serving(space, archive=NAME, linger=0.5) as address:
             producer = GridProducer(TYPES)
             async with await producer.connect(address) as connection:
-                subscription = await connection.subscribe(NAME)
+                subscription = await connection.subscribe(NAME, subscription_id="1")
                 for number in (0, 1, 1 << 62, 3):
                     await producer.publish(NAME, {**VALUES, "Load1": float(number)}, sequence=number)
                 return await subscription.unsubscribe()
@@ -135,7 +137,7 @@ def test_a_channel_is_made_from_an_event_that_nothing_describes(tmp_path: Path) 
     async def main() -> None:
         producer = GridProducer({"Tide": tide})
         async with serving(space, archive="*", create=True) as address, await producer.connect(address) as connection:
-            subscription = await connection.subscribe("Tide")
+            subscription = await connection.subscribe("Tide", subscription_id="1")
             for height in (1.5, 1.6):
                 await producer.publish(
                     "Tide", {"height": height, "TimeStamp": VALUES["TimeStamp"]}, sequence=int(height * 10)
@@ -170,7 +172,7 @@ def test_a_producer_that_takes_its_time_is_one_all_the_same(tmp_path: Path) -> N
     async def main() -> None:
         producer = GridProducer(TYPES)
         async with serving(space, archive="*", wait=0.1) as address, await producer.connect(address) as connection:
-            subscription = await connection.subscribe(NAME)
+            subscription = await connection.subscribe(NAME, subscription_id="1")
             await asyncio.sleep(0.5)
             await asyncio.to_thread(submit, space, [9])
             for number in range(3):
@@ -182,6 +184,29 @@ def test_a_producer_that_takes_its_time_is_one_all_the_same(tmp_path: Path) -> N
     assert loads_in(space) == [9, 0, 1, 2]
 
 
+def test_a_second_program_of_a_host_is_not_taken_for_the_first(tmp_path: Path) -> None:
+    space = new_space(tmp_path)
+
+    async def send(address: str, load: float, name: str | None) -> None:
+        producer = GridProducer(TYPES)
+        async with await producer.connect(address) as connection:
+            subscription = await connection.subscribe(NAME, subscription_id=name)
+            await producer.publish(NAME, {**VALUES, "Load1": load}, sequence=0)
+            await subscription.unsubscribe()
+
+    async def main() -> None:
+        async with serving(space, archive=NAME) as address:
+            await hand_over(address, [1])
+            with pytest.raises(PbioError, match="PBIO_UNNAMED_PRODUCER") as raised:
+                await send(address, 2, None)
+            own, earlier = re.findall(r"subscription_id=(\S+?)(?:;|$)", raised.value.hint or "")
+            await send(address, 1, literal_eval(earlier))
+            await send(address, 2, literal_eval(own))
+
+    asyncio.run(main())
+    assert loads_in(space) == [1, 2]
+
+
 def test_two_connections_cannot_be_one_producer(tmp_path: Path) -> None:
     space = new_space(tmp_path)
 
@@ -189,12 +214,12 @@ def test_two_connections_cannot_be_one_producer(tmp_path: Path) -> None:
         producers = [GridProducer(TYPES), GridProducer(TYPES)]
         async with serving(space, archive=NAME) as address:
             connections = [await producer.connect(address) for producer in producers]
-            subscriptions = [await connection.subscribe(NAME) for connection in connections]
+            subscriptions = [await connection.subscribe(NAME, subscription_id="1") for connection in connections]
             await producers[0].publish(NAME, VALUES, sequence=0)
             assert await subscriptions[0].unsubscribe() is None
             await producers[1].publish(NAME, VALUES, sequence=1)
             assert await subscriptions[1].unsubscribe() is None
-            subscriptions = [await connection.subscribe(NAME) for connection in connections]
+            subscriptions = [await connection.subscribe(NAME, subscription_id="1") for connection in connections]
             for producer in producers:
                 await producer.publish(NAME, VALUES, sequence=2)
             said = await asyncio.gather(*(one.unsubscribe() for one in subscriptions), return_exceptions=True)
@@ -239,7 +264,7 @@ def test_a_stop_ends_subscriptions_in_order_and_keeps_what_came(tmp_path: Path) 
             consumer = await GridConsumer.connect(address, TYPES)
             events = await consumer.subscribe(NAME, {"After": "latest"})
             connection = await producer.connect(address)
-            subscription = await connection.subscribe(NAME)
+            subscription = await connection.subscribe(NAME, subscription_id="1")
             for number in range(10):
                 await producer.publish(NAME, {**VALUES, "Load1": float(number)}, sequence=number)
         assert await all_of(events) == []  # it ended, and not by a broken connection

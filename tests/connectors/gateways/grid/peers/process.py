@@ -42,7 +42,7 @@ async def hand_over(address: str, count: str) -> None:
     """A producer-initiated subscription of so many events."""
     producer = GridProducer(TYPES)
     async with await producer.connect(address) as connection:
-        subscription = await connection.subscribe(NAME)
+        subscription = await connection.subscribe(NAME, subscription_id="1")
         for number in range(int(count)):
             await producer.publish(NAME, {**VALUES, "Load1": float(number)}, sequence=number)
         print(await subscription.unsubscribe(), flush=True)

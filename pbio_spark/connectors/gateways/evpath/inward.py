@@ -17,6 +17,7 @@ from pbio_spark.connectors.gateways.limits import OWN, ByteBudget, GatewayLimits
 from pbio_spark.connectors.gateways.peer import Peer
 from pbio_spark.connectors.gateways.text import one_line
 from pbio_spark.formats import Format
+from pbio_spark.formats.history import prior_ids, with_history
 
 log = logging.getLogger("pbio_spark.gateways")
 
@@ -113,15 +114,27 @@ class ThinGateway:
             if error.code != "PBIO_UNKNOWN_CHANNEL" or not self._settings.create or not formats:
                 raise
         try:
-            return self._space.create_channel(name, formats[0].record)
+            first = _with_described_history(formats)
+            return self._space.create_channel(name, first if prior_ids(first) else first.record)
         except PbioError as error:
             if error.code != "PBIO_CHANNEL_EXISTS":
                 raise
             return self._space.channel(name)  # another connection was faster
 
     def is_ready(self, stream: ThinStream) -> bool:
-        """Whether a stream has sent everything that determines its channel."""
-        return stream.stone is not None and bool(stream.formats or not self._settings.create)
+        """Whether a stream has sent everything that determines its channel, such as its first format's history."""
+        if stream.stone is None or not self._settings.create:
+            return stream.stone is not None
+        if not stream.formats or stream.records:
+            return bool(stream.formats)
+        first = _with_described_history(stream.formats)
+        described = {form.id for form in first.history}
+        return all(described.issuperset(prior_ids(form)) for form in (first, *first.history))
+
+
+def _with_described_history(formats: Sequence[Format]) -> Format:
+    """The first format of a stream, with the earlier versions that the stream describes after it."""
+    return with_history(formats[0], {form.id: form for form in formats}.get)
 
 
 class _Connection:

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from ecode.types import FLOAT64, INT32, INT64, STRING, Field, record
+from pbio_spark import evolve
 from pbio_spark.channels import ChannelInfo, ChannelSpace, RecordPreparer
 from pbio_spark.connectors.gateways.evpath import Stone, ThinSettings
 from pbio_spark.connectors.gateways.limits import GatewayLimits
@@ -342,3 +343,24 @@ def test_unfinished_items_of_all_connections_together_have_a_limit(
         gateway.send(half)
     assert counted(space) == [1, 1, 1]
     assert caplog.text.count("no room for") == 1
+
+
+@pytest.mark.parametrize("is_divided", [False, True])
+def test_a_created_channel_has_the_steps_of_its_type(tmp_path: Path, is_divided: bool) -> None:
+    old = Format.of({"trip": {"km": "float64"}})
+    new = evolve(old, {"trip": {"m": "float64"}}, changes={"km": "m / 1000"})
+    space, stream = ChannelSpace.create(str(tmp_path / "space")), thin_stream(new, [{"m": 500.0}])
+    cut = stream.index(new.body) + len(new.body) + 8 if is_divided else 0
+    with running(space, ThinSettings(create=True)) as gateway:
+        with gateway.connect() as connection:
+            connection.sendall(stream[:cut])
+            time.sleep(0.1 * is_divided)  # the history arrives later
+            connection.sendall(stream[cut:])
+            connection.shutdown(socket.SHUT_WR)
+            connection.recv(1)
+        gateway.send(thin_stream(old, [{"km": 2.0}]))
+    channel, seen = space.channel("stone-3"), []
+    assert channel.format.id == new.id
+    assert [event.values for event in channel.subscribe(start="earliest").events()] == [{"m": 500}, {"m": 2000}]
+    channel.subscribe({old: seen.append}, start="earliest").run()
+    assert [event.values for event in seen] == [{"km": 0.5}, {"km": 2}]

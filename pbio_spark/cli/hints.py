@@ -15,6 +15,7 @@ _OTHER_FLAGS = {
     "formatName": "--name",
     "recursiveFieldMaxDepth": "--depth",
     "mode=DROPMALFORMED": "--skip-bad",
+    "fail_on_loss": "--fail-on-loss",
     "subscription_id": "--producer",
 }
 """The flags that are not named after their options."""

@@ -87,7 +87,7 @@ def test_each_template_is_a_literal_with_known_options_and_all_its_values():
                 named.update(remedy.options)
     assert named - OPTIONS == {
         *("schema", "state", "fail_on_loss", "mode=DROPMALFORMED"),
-        *("guardFormulas", "noGuardFormulas", "subscription_id"),
+        *("guardFormulas", "noGuardFormulas", "subscription_id", "name", "start"),
     }
 
 

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from pbio_spark.base.option_values import parse_flag
 from pbio_spark.cli.console import duration, e_code, printable, takes
 from pbio_spark.cli.gateway import grid as grid_verbs
 from pbio_spark.cli.gateway.encryption import Encryption
@@ -182,6 +183,21 @@ class Sent(Encryption):
         str | None,
         e_code("--filter", "The events to send; the filter sees them as `input`."),
     ] = None
+    skip_bad: Annotated[
+        bool, typer.Option("--skip-bad", help="Leave out and log events that cannot be read or sent.")
+    ] = False
+    null_value: Annotated[
+        str | None,
+        typer.Option(
+            "--null-value",
+            metavar="VALUE",
+            help='What nulls become if the type has none: a number, or {"field": value}.',
+        ),
+    ] = None
+    fail_on_loss: Annotated[
+        str,
+        typer.Option("--fail-on-loss", metavar="true|false", help="Whether events that are no longer kept stop it."),
+    ] = "true"
 
 
 @app.command()
@@ -211,6 +227,8 @@ def send(
     with _log_to_stderr(log_level), _set_by_signals() as stop:
         channel = open_space(root).channel(name)
         options: dict[str, Any] = {"name": sent.subscriber, "start": sent.start, "filter": sent.filter, "tls": tls}
+        options |= {"null_value": sent.null_value, "fail_on_loss": parse_flag("fail_on_loss", sent.fail_on_loss)}
+        options["mode"] = "DROPMALFORMED" if sent.skip_bad else "FAILFAST"
         sender = ThinSender(channel, address, stone, **options)
         sender.run(follow=follow, stop=stop)
     print(f"{printable(name)}: events sent: {sender.sent}, as {printable(sender.name)!r}")

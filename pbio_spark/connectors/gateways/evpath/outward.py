@@ -12,15 +12,20 @@ import socket
 import ssl
 import threading
 import time
-from contextlib import closing
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from typing import Literal, Unpack
 
 import pyarrow as pa
 
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.option_values import parse_keyword
+from pbio_spark.base.remedies import hints_for
 from pbio_spark.channels import Channel, Delivery, Start, Subscription, pin_version
 from pbio_spark.connectors.gateways.evpath.link import OutwardLink, StoppedError
+from pbio_spark.connectors.gateways.evpath.unsendable import SENDER, SendingKeywords, SendingOrders, suggest_orders
 from pbio_spark.connectors.gateways.text import address_to_text, one_line, system_reason
-from pbio_spark.engine.columns import Encoder, format_to_encoder
+from pbio_spark.engine.columns import Encoder, format_to_encoder, null_replacement
 from pbio_spark.engine.reading.planning.reader_programs import check_filter
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.wire import MAGIC, ItemKind
@@ -38,6 +43,16 @@ _LOOK = 0.2
 """How often an idle sender checks that its peer still responds, in seconds."""
 _PAUSE, _LONGEST_PAUSE = 0.5, 30.0
 _PASSING = ("PBIO_NOT_LISTENING", "PBIO_DISCONNECTED")
+
+
+@contextmanager
+def _hinting() -> Iterator[None]:
+    with hints_for(SENDER):
+        try:
+            yield
+        except PbioError as error:
+            suggest_orders(error)
+            raise
 
 
 class ThinSender:
@@ -58,6 +73,7 @@ class ThinSender:
         start: Start = "earliest",
         filter: str | None = None,  # noqa: A002
         tls: ssl.SSLContext | None = None,
+        **orders: Unpack[SendingKeywords],
     ) -> None:
         """
         Args:
@@ -66,6 +82,9 @@ class ThinSender:
             name: by default made from the address and the stone.
             start, filter: as for `Channel.subscribe`.
             tls: encrypts the connection.
+            orders: `mode="DROPMALFORMED"` leaves out and logs events that cannot be read or sent in the sender's
+                version; `null_value` replaces nulls that this version lacks, as the option `nullValue` does;
+                `fail_on_loss=False` goes on after events that are no longer kept.
 
         Raises PBIO_BAD_OPTION, PBIO_BAD_PROGRAM, and what `Channel.subscribe` raises.
         """
@@ -77,17 +96,25 @@ class ThinSender:
             )
         self.name = name or f"evpath {address[0]}:{address[1]} stone {stone}"
         self.sent = 0
-        self._channel, self._format = pin_version(channel, self.name)
         self._address = address
         self._stone = stone
         self._start = start
         self._filter = filter
         self._tls = tls
         self._encoders: dict[pa.Schema, Encoder] = {}
-        # Errors of these are reported before anything is sent.
-        if filter is not None:
-            check_filter(filter, self._format.record)
-        self._subscribe()
+        self._orders = SendingOrders(**orders)
+        said = self._orders.null_value
+        self._null_value = None if said is None else parse_keyword("null_value", said, null_replacement)
+        self._on_reject: Literal["fail", "drop"] = "fail"
+        self._unconfirmed = 0
+        self._channel = channel
+        with _hinting():  # Errors of these are reported before anything is sent.
+            if not self._orders.fail_on_loss:  # `pin_version` would refuse a subscriber that has expired
+                self._subscribe().close()
+            self._channel, self._format = pin_version(channel, self.name)
+            if filter is not None:
+                check_filter(filter, self._format.record)
+            self._subscribe()
 
     def run(self, *, follow: bool = False, stop: threading.Event | None = None) -> int:
         """Send available events; returns how many.
@@ -100,7 +127,7 @@ class ThinSender:
             PbioError: PBIO_NOT_LISTENING if nothing listens, and PBIO_DISCONNECTED if the peer closes the connection
                 before the first event, with `follow` only at the first connection; PBIO_DISCONNECTED if it breaks
                 later, only without `follow`; what `Subscription.deliveries` raises; PBIO_CANNOT_BE_NULL for an event
-                that the format cannot represent.
+                that the format cannot represent. The events before such an error are sent and acknowledged.
             OSError: the file system fails; only without `follow`.
         """
         stop = stop or threading.Event()
@@ -108,7 +135,7 @@ class ThinSender:
         while not stop.is_set():
             before = self.sent
             try:
-                with closing(self._connect(stop)) as link:
+                with hints_for(SENDER), closing(self._connect(stop)) as link:
                     is_first = False
                     self._serve(link, follow, stop)
                 return self.sent
@@ -133,7 +160,14 @@ class ThinSender:
         return self.sent
 
     def _subscribe(self) -> Subscription:
-        return self._channel.subscribe(name=self.name, start=self._start, filter=self._filter)
+        return self._channel.subscribe(
+            name=self.name,
+            start=self._start,
+            filter=self._filter,
+            mode=self._orders.mode,
+            on_reject=self._on_reject,
+            fail_on_loss=self._orders.fail_on_loss,
+        )
 
     def _connect(self, stop: threading.Event) -> OutwardLink:
         """A connection that has been told the stone and the format, and is still there. Raises PBIO_NOT_LISTENING,
@@ -167,31 +201,88 @@ class ThinSender:
 
     def _serve(self, link: OutwardLink, follow: bool, stop: threading.Event) -> None:
         """Send available events over a connection and, with `follow`, later ones until the stop."""
-        with self._subscribe() as subscription:
-            while True:
-                unconfirmed, since = 0, time.monotonic()
-                for delivery in subscription.deliveries(_LOOK if follow else 0):
-                    link.send(self._encode(delivery))
-                    unconfirmed += delivery.batch.num_rows
-                    if time.monotonic() - since > _ACKNOWLEDGE_EVERY:
-                        self._confirm(link, subscription, unconfirmed)
-                        unconfirmed, since = 0, time.monotonic()
-                    if stop.is_set():
-                        break
-                self._confirm(link, subscription, unconfirmed)
-                if not follow or stop.is_set():
-                    break
-                link.check_open()
-            link.finish()
+        while True:
+            try:
+                self._send_all(link, follow, stop)
+                break
+            except PbioError as error:
+                if error.code != "PBIO_REJECTED" or not self._orders.skips or self._on_reject == "drop":
+                    raise
+                self._on_reject = "drop"  # which is silent, so the first rejection is logged here
+                reason = one_line(error.reason)
+                log.warning("evpath: %s: events that cannot become its version are left out: %s", self.name, reason)
+        link.finish()
 
-    def _confirm(self, link: OutwardLink, subscription: Subscription, events: int) -> None:
+    def _send_all(self, link: OutwardLink, follow: bool, stop: threading.Event) -> None:
+        with _hinting():
+            subscription = self._subscribe()
+        self._unconfirmed = 0
+        with subscription:
+            try:
+                while True:
+                    self._send_available(link, subscription, _LOOK if follow else 0, stop)
+                    if not follow or stop.is_set():
+                        return
+                    link.check_open()
+            except PbioError as error:
+                if error.code != "PBIO_DISCONNECTED":
+                    self._confirm(link, subscription)  # or each new start would send the earlier events again
+                    is_outdated = self._channel.info.format != self._format.id.hex()
+                    suggest_orders(error, subscription.position if is_outdated else None)
+                raise
+
+    def _send_available(
+        self, link: OutwardLink, subscription: Subscription, wait: float, stop: threading.Event
+    ) -> None:
+        since = time.monotonic()
+        for delivery in subscription.deliveries(wait):
+            self._send_delivery(link, subscription, delivery)
+            if time.monotonic() - since > _ACKNOWLEDGE_EVERY:
+                self._confirm(link, subscription)
+                since = time.monotonic()
+            if stop.is_set():
+                break
+        self._confirm(link, subscription)
+
+    def _send_delivery(self, link: OutwardLink, subscription: Subscription, delivery: Delivery) -> None:
+        """Raises the error of an event that the format cannot represent, with the subscription just before it."""
+        left_out, reason = 0, ""
+        for part, outcome in self._encode_parts(delivery):
+            if not isinstance(outcome, PbioError):
+                link.send(outcome)
+                self._unconfirmed += part.batch.num_rows
+            elif self._orders.skips and part.batch.schema in self._encoders:
+                left_out, reason = left_out + 1, reason or f"{part.start}, for its field {outcome.field}"
+            else:
+                subscription.position = part.start
+                outcome.reason, outcome.record = outcome.reason.removeprefix("row 0: "), f"event {part.start}"
+                raise outcome
+        if left_out:
+            what = "evpath: %s: %d events that its version cannot hold are left out, first %s"
+            log.warning(what, self.name, left_out, one_line(reason))
+
+    def _confirm(self, link: OutwardLink, subscription: Subscription) -> None:
         """Wait until the peer's machine has the events that were sent last, and acknowledge them."""
         link.confirm()
         subscription.acknowledge()
-        self.sent += events
+        self.sent, self._unconfirmed = self.sent + self._unconfirmed, 0
+
+    def _encode_parts(self, delivery: Delivery) -> Iterator[tuple[Delivery, pa.Buffer | PbioError]]:
+        """The events in order: runs with their items, and single ones with their errors."""
+        outcome: pa.Buffer | PbioError
+        try:
+            outcome = self._encode(delivery)
+        except PbioError as error:
+            outcome = error
+        half = delivery.batch.num_rows // 2
+        if isinstance(outcome, PbioError) and half and delivery.batch.schema in self._encoders:
+            yield from self._encode_parts(delivery.part(slice(half)))
+            yield from self._encode_parts(delivery.part(slice(half, None)))
+        else:
+            yield delivery, outcome
 
     def _encode(self, delivery: Delivery) -> pa.Buffer:
         schema = delivery.batch.schema
         if schema not in self._encoders:
-            self._encoders[schema] = format_to_encoder(self._format, schema, wrap=True)
+            self._encoders[schema] = format_to_encoder(self._format, schema, null_value=self._null_value, wrap=True)
         return self._encoders[schema].encode(delivery.batch).buffer

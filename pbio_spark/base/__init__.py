@@ -15,5 +15,6 @@ option_values     the one validator of their values
 encodings         the names of the encodings of text
 quantities        sizes and durations, as users write them
 text, markup      untrusted text made harmless, for terminals and for HTML
+url_secrets       the passwords and signatures in URLs, which no message shows
 name_clashes      other projects' packages called `ecode` or `morph`
 """

@@ -7,6 +7,7 @@ doctor           checks of Java, Spark, the workers' Python and the adapter
 table            `TableSource`, which adapts any table to Spark
 adapter          the optional JVM adapter, for pushdown
 hadoop           Hadoop's settings without the adapter
+credentials      keeps them out of plans, the catalog and checkpoints
 late_strict      `spark.pbio.strict` where only tasks can see it
 reader           reading files, channels or BP5 folders as a batch
 overwrite_guard  the files that a query reads, so that it cannot overwrite them

@@ -21,6 +21,7 @@ from pyspark.sql import SparkSession
 from pbio_spark.base.doubts import STRICT_VARIABLE, resolve_strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.spark.adapter.jar import adapter_jar
+from pbio_spark.spark.credentials import HIDDEN
 from pbio_spark.spark.hadoop import session_settings
 from pbio_spark.tables.options.session import STRICT_SETTING
 
@@ -31,7 +32,7 @@ ADAPTER = "spark.pbio.adapter.enabled"
 LIMIT, NO_LIMIT = "spark.sql.execution.arrow.maxBytesPerBatch", str(2**31 - 1)
 """Unless this is set, Spark recomputes the size of its batch for every row: up to half the time of a write."""
 
-REDACTED, _STORAGE = "spark.sql.redaction.options.regex", r"(?i)^(option\.)?storage(\.|$)"
+REDACTED = "spark.sql.redaction.options.regex"
 """The options whose values Spark hides from its plans."""
 
 _WORKER_SITE = str(Path(__file__).absolute().with_name("worker_site"))
@@ -85,7 +86,7 @@ def register(spark: SparkSession) -> bool:
 
     Returns whether it is on. It stays off if `spark.pbio.adapter.enabled` is false, and with a warning if it does not
     fit this Spark. Queries give the same answers without it (docs/spark.md).
-    Either way the sources get Hadoop's settings, and plans hide the options `storage.*` (docs/operating.md).
+    Either way the sources get Hadoop's settings, and plans hide credentials (docs/operating.md).
     It copies `PBIO_STRICT` to `spark.pbio.strict`, unless the session has that setting.
     It also registers the sources if Spark has not found them, as with `--py-files`.
 
@@ -102,8 +103,8 @@ def register(spark: SparkSession) -> bool:
     if not hasattr(spark, "readStream"):
         reason = f"expected a Spark session, not {type(spark).__name__}"
         raise PbioError("PBIO_BAD_OPTION", reason, hint="register(SparkSession.builder.getOrCreate())")
-    if _STORAGE not in (redacted := spark.conf.get(REDACTED)):
-        spark.conf.set(REDACTED, f"{redacted}|{_STORAGE}")
+    if HIDDEN not in (redacted := spark.conf.get(REDACTED)):
+        spark.conf.set(REDACTED, f"{redacted}|{HIDDEN}")
     if os.environ.get(STRICT_VARIABLE, "").strip() and spark.conf.get(STRICT_SETTING, None) is None:
         # Spark's processes have the environment of the JVM, which may have started earlier or on another machine.
         spark.conf.set(STRICT_SETTING, str(resolve_strict(None)).lower())

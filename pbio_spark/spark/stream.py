@@ -5,7 +5,7 @@ from __future__ import annotations
 import signal
 import sys
 import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, NoReturn
 
@@ -25,6 +25,7 @@ from pbio_spark.spark.compat import (
     in_worker,
     refuse_trigger_limits,
 )
+from pbio_spark.spark.credentials import refuse_in_checkpoint
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.tables.base import LEFT_OUT, Follower, Offset, TriggerLimits
@@ -63,16 +64,18 @@ class StreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
     So a partition carries everything that its task needs.
     """
 
-    def __init__(self, follower: Follower, columns: pa.Schema) -> None:
+    def __init__(self, follower: Follower, columns: pa.Schema, paths: Sequence[str] = ()) -> None:
         """`columns` are those of the DataFrame. The follower has more if the option `columns` leaves some out."""
         self._follower = follower
         self._columns = columns
+        self._paths = paths
         follower.on_attach = stop_in_order
         self._first: Offset | None = None
         self._end: Offset | None = None
 
     def initialOffset(self) -> Offset:  # noqa: N802 - Spark's name
         if self._first is None:  # Spark asks twice, and the end of the input moves
+            refuse_in_checkpoint(self._paths)  # only here, so that a checkpoint which exists goes on
             self._first = self._follower.initial_offset()
         return self._first
 

@@ -14,9 +14,11 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from pyspark.sql.datasource import DataSource
 
 from pbio_spark.base.errors import PbioError
+from pbio_spark.spark.credentials import refuse_credentials
 from pbio_spark.spark.hadoop import complete
 from pbio_spark.spark.reader import BatchReader
 from pbio_spark.tables.options.options import Scope
+from pbio_spark.tables.options.parse import given_paths
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -87,6 +89,10 @@ class TableSource(DataSource):
         from pbio_spark.engine.pushdown.pruning import chosen
         from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_spark_json
 
+        if (
+            self.options.get("provider", "").lower() == self.name()
+        ):  # CREATE TABLE without the adapter, which asks first
+            refuse_credentials(self.options, self.options.get("path"))
         table, names = self.table.schema(), self.table.chosen_columns
         self._inferred = StructType.fromJson(json.loads(arrow_to_spark_json(table)))
         return StructType.fromJson(json.loads(arrow_to_spark_json(chosen(table, names)))) if names else self._inferred
@@ -129,7 +135,8 @@ class TableSource(DataSource):
                     table = spark_to_arrow(self._inferred)
                 elif not _are_chosen(columns, names):  # a table in the catalog has both
                     raise _other_columns()
-            return StreamReader(self.table.stream(table, is_projection=self._inferred is None), columns)
+            follower = self.table.stream(table, is_projection=self._inferred is None)
+            return StreamReader(follower, columns, given_paths(self.options))
 
         return stream_reader(make_reader, self.options)
 

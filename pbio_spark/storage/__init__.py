@@ -8,7 +8,7 @@ site_files Hadoop's `core-site.xml` and `hdfs-site.xml`
 hdfs       the clients of HDFS
 identity   which arguments are one identity, and when the ambient one has changed
 reconnect  objects that hold a file system for longer than its credentials last
-secrets    what errors must not quote
+secrets    which options are credentials, and what errors must not quote
 errors     what a disk or a store raises, as PbioErrors
 version    which file a name leads to, and in which state
 listing    what is at a path, in a folder, and above it

@@ -1,16 +1,50 @@
-"""The secrets that this process has given to file systems, whose libraries may quote them in errors."""
+"""Secrets: which options hold one, and those that this process has given to file systems, which may quote them."""
 
 from __future__ import annotations
 
+import logging
 import re
 from collections.abc import Mapping
 from typing import Any
 
-_SECRET = re.compile(r"secret|password|token|key(?!id|_?file)|credential|connection_string|authorization", re.I)
+from pbio_spark.base.url_secrets import hide_url_secrets
+
+_SECRET = re.compile(
+    r"secret|passw|passphrase|token|key(?!id|_?file)|credential|connection_?string|authorization|cookie"
+    r"|(jaas|oauthbearer)\.config|^sig$|signature",
+    re.IGNORECASE,
+)
+_ABOUT_SECRET = re.compile(r"[._](location|type|url|provider|path|chain)$", re.IGNORECASE)
+"""The end of a name that says only where or what a secret is."""
+_NO_TOKEN = re.compile(r"anon|google_default|cache|cloud|browser|[/~].{0,200}|.*\.json")
+"""For Google's library, a token may also name a method or a file."""
+_MEMBER = re.compile(r"""["']([^"']+)["']\s*:\s*["']([^"']*)""")
+_LOGGERS = ("", ".source", ".source.write", ".channels", ".columns")
+"""Those of this package that name files. A filter does not apply to the loggers below its own."""
 _SHORTEST = 6
 """Shorter values are words such as `anon`; hiding them would garble messages."""
 
 _known: set[str] = set()
+
+
+def is_credential(name: str, value: str) -> bool:
+    """Whether a setting of a store or a broker holds a secret; its value may be an object of further settings.
+
+    >>> is_credential("storage.account_key", "a2V5"), is_credential("storage", '{"client_kwargs": {"token": "t"}}')
+    (True, True)
+    >>> is_credential("storage.token", "anon"), is_credential("kafka.ssl.key.location", "/etc/key.pem")
+    (False, False)
+    """
+    name = name.lower()
+    if hide_url_secrets(value) != value:
+        return True
+    if value.lstrip().startswith("{") and any(is_credential(*member) for member in _MEMBER.findall(value)):
+        return True
+    if not _SECRET.search(name) or _ABOUT_SECRET.search(name) or value.strip().lower() in ("", "true", "false"):
+        return False
+    if name.endswith("connection_string"):
+        return re.search("AccountKey=|SharedAccessSignature=|sig=", value, re.IGNORECASE) is not None
+    return not (name.rpartition(".")[2] == "token" and _NO_TOKEN.fullmatch(value))
 
 
 def remember(arguments: Mapping[str, Any]) -> None:
@@ -26,7 +60,7 @@ def hidden(text: str) -> str:
     """A text without the secrets."""
     for secret in sorted(_known.copy(), key=len, reverse=True):
         text = text.replace(secret, "***")
-    return text
+    return hide_url_secrets(text)
 
 
 def scrub(error: BaseException | None) -> None:
@@ -38,3 +72,15 @@ def scrub(error: BaseException | None) -> None:
         if cause is not None and hidden(str(cause)) != str(cause):
             error.__cause__, error.__suppress_context__ = None, True
         error = cause
+
+
+def _hide_in_record(record: logging.LogRecord) -> bool:
+    """Warnings name their files, whose URLs may have secrets."""
+    message = record.getMessage()
+    if (shown := hide_url_secrets(message)) != message:
+        record.msg, record.args = shown, ()
+    return True
+
+
+for _name in _LOGGERS:
+    logging.getLogger(f"pbio_spark{_name}").addFilter(_hide_in_record)

@@ -19,6 +19,7 @@ from pbio_spark.spark.adapter.foreign_units import check_units
 from pbio_spark.spark.adapter.skipped_batches import check_file_sink, check_folder_sink
 from pbio_spark.spark.bp5 import Bp5DataSource
 from pbio_spark.spark.compat import TESTED, VERSION
+from pbio_spark.spark.credentials import refuse_credentials
 from pbio_spark.spark.datasource import PbioDataSource
 from pbio_spark.spark.table import TableSource
 from pbio_spark.storage.globs import is_glob
@@ -214,6 +215,7 @@ def _names_channels(source: TableSource) -> bool:
 
 _ANSWERS: dict[str, Callable[[Question], object]] = {
     "statement": _check_statement,
+    "credentials": lambda question: refuse_credentials(question["properties"], question["place"]),
     "partitioning": _find_partitioning,
     "save": _should_save,
     "replace": _check_replacement,

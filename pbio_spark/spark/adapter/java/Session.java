@@ -21,7 +21,8 @@ final class Session {
     private static final Class[] LOADED = {
         QueryRule.class, QueryRule.Query.class, Statements.class, NewTables.class, TableCopies.class, Catalog.class,
         Plans.class, RelayTable.class, Filter.class, TableLoader.class, LoaderRule.class, Caller.class,
-        ForeignWrites.class, ForeignWrites.StreamCheck.class, Lineage.class, Lineage.Origin.class, Settings.class};
+        ForeignWrites.class, ForeignWrites.StreamCheck.class, Lineage.class, Lineage.Origin.class, Settings.class,
+        Credentials.class};
 
     /** The optimiser asks the extensions for their rules at each run, so a running session can get one more. */
     static void install() {
@@ -32,6 +33,7 @@ final class Session {
             if (!OWN.contains(session.extensions())) OWN.add(extend(session));
         }
         TableLoader.install(session);
+        Credentials.hide(session.sessionState().conf());
     }
 
     static void addRules(SparkSessionExtensions extensions) {

@@ -24,10 +24,12 @@ final class Statements {
     /** Throws Python's refusal, or returns the statement to run. */
     static LogicalPlan check(LogicalPlan statement) {
         String kind = statement.nodeName();
+        if (kind.startsWith("CreateTableLike")) statement = TableCopies.withOptions(statement);
+        Credentials.check(statement);
         ForeignWrites.check(statement);
         if (statement instanceof V2CreateTablePlan) return NewTables.checkCreation(statement);
         if (kind.equals("SaveAsV1TableCommand")) NewTables.checkSaveAsOtherFormat(statement);
-        if (kind.startsWith("CreateTableLike")) return TableCopies.withOptions(statement);
+        if (kind.startsWith("CreateTableLike")) return statement;
 
         LogicalPlan target = statement;
         while (target.children().nonEmpty()) target = (LogicalPlan) target.children().head();

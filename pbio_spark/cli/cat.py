@@ -10,6 +10,7 @@ from typing import Annotated, TypeAlias
 import typer
 
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.url_secrets import hide_url_secrets
 from pbio_spark.cli.console import (
     Files,
     each_file,
@@ -19,6 +20,7 @@ from pbio_spark.cli.console import (
     name_record,
     printable,
     printable_lines,
+    printable_path,
     report,
 )
 from pbio_spark.cli.query import (
@@ -77,7 +79,8 @@ def cat(
     def show(scanner: Scanner) -> None:
         if len(paths) > 1:
             name = scanner.window.name
-            print(to_text({"kind": "file", "path": name}) if json else f"==> {printable(name)} <==")
+            shown = hide_url_secrets(name)
+            print(to_text({"kind": "file", "path": shown}) if json else f"==> {printable(shown)} <==")
 
         def bad(item: Item, error: PbioError) -> None:
             nonlocal skipped
@@ -165,7 +168,7 @@ def count(files: Files, skip_bad: SkipBad = False, name: TableName = None, *, qu
         for _ in items(scanner):
             pass
         total += scanner.ordinal
-        print(f"{scanner.ordinal}  {printable(scanner.window.name)}" if len(paths) > 1 else scanner.ordinal)
+        print(f"{scanner.ordinal}  {printable_path(scanner.window.name)}" if len(paths) > 1 else scanner.ordinal)
 
     try:
         each_file(paths, show)

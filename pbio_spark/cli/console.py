@@ -23,6 +23,7 @@ from pbio_spark.base.errors import PathNotFoundError, PbioError, after_record
 from pbio_spark.base.quantities import parse_duration, parse_size
 from pbio_spark.base.text import printable as printable
 from pbio_spark.base.text import table as table
+from pbio_spark.base.url_secrets import hide_url_secrets
 from pbio_spark.storage.compressed import decompressed
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import opened as open_path
@@ -141,7 +142,7 @@ def expand(paths: list[str]) -> Iterator[str]:
                 is_empty = False
                 yield file
             if is_empty:
-                typer.echo(f"{printable(path)}: no files in this folder", err=True)
+                typer.echo(f"{printable_path(path)}: no files in this folder", err=True)
 
 
 def _below(fs: AbstractFileSystem, folder: PathEntry, shown: str, above: tuple[str, ...]) -> Iterator[str]:
@@ -206,7 +207,9 @@ def _standard_input() -> tuple[BinaryIO, int]:
 def items(scanner: Scanner) -> Iterator[Item]:
     """The items of a file, with a progress bar on a terminal."""
     with progress_bar() as bar:
-        task = bar.add_task(printable(PurePath(scanner.window.name).name), total=scanner.window.size())
+        task = bar.add_task(
+            printable(PurePath(hide_url_secrets(scanner.window.name)).name), total=scanner.window.size()
+        )
         for number, item in enumerate(scanner.items()):
             if number % STEP == 0:
                 bar.update(task, completed=item.offset)
@@ -350,6 +353,11 @@ def name_damage(scanner: Scanner, error: PbioError) -> PbioError:
     return error
 
 
+def printable_path(path: str) -> str:
+    """A path for the output, which may go to a log: without the password or the signature of a URL."""
+    return printable(hide_url_secrets(path))
+
+
 def report(error: Exception) -> None:
     """Prints an error on standard error, after flushing standard output."""
     sys.stdout.flush()
@@ -388,7 +396,7 @@ def usage_in_one_line() -> Iterator[None]:
             sys.exit(2)
         command = "pbio" if context is None else context.command_path
         message = error.format_message() if hasattr(error, "format_message") else str(error)
-        said = printable(" ".join(message.split()))
+        said = printable(hide_url_secrets(" ".join(message.split())))
         end = "" if said.endswith((".", "?", ")")) else "."
         print(f"{command}: {said}{end} See `{command} --help`.", file=sys.stderr)
         sys.exit(2)

@@ -13,7 +13,7 @@ import typer
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import hints_for, without_options
-from pbio_spark.cli.console import Files, TypeText, expand, printable, progress_bar, said_type, track
+from pbio_spark.cli.console import Files, TypeText, expand, printable, printable_path, progress_bar, said_type, track
 from pbio_spark.cli.formats import Depth, Name
 from pbio_spark.cli.matching import formats_beside, one_format
 from pbio_spark.cli.outputs import local_output
@@ -157,7 +157,7 @@ def convert(
     else:
         options |= {"formatName": name and [name], "maxBatchBytes": 2 << 20}
         rows, what = _convert_records(files, output, kind, query, skip_bad, guard_formulas, options)
-    print(f"{printable(output)}: {rows} rows of {printable(what)}")
+    print(f"{printable_path(output)}: {rows} rows of {printable(what)}")
 
 
 def _convert_records(

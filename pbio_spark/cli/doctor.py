@@ -12,6 +12,7 @@ import typer
 
 from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.base.name_clashes import PACKAGES, find_clash
+from pbio_spark.base.url_secrets import hide_url_secrets
 from pbio_spark.cli.console import printable_lines
 from pbio_spark.spark.doctor import check_adapter, check_java, check_spark, check_workers
 from pbio_spark.storage.atomic import CREATING_STORES, create_file, may_create
@@ -49,7 +50,7 @@ def doctor(
             print(f"skipped {name:8} it needs Java and Spark")
             continue
         try:
-            print(printable_lines(f"ok      {name:8} {check()}"), flush=True)
+            print(printable_lines(hide_url_secrets(f"ok      {name:8} {check()}")), flush=True)
         except PbioError as error:
             failed.add(name)
             print(printable_lines(f"FAILED  {name:8} {error}".replace("\n", "\n" + " " * 15)), flush=True)

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated, BinaryIO
 import typer
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.cli.console import Files, printable, progress_bar, report
+from pbio_spark.cli.console import Files, printable, printable_path, progress_bar, report
 from pbio_spark.storage.locations import full_path, locate
 from pbio_spark.wire.block_check import BlockCheck
 from pbio_spark.wire.checksums import read_sums
@@ -66,7 +66,9 @@ def index(
                 sidecar = write_sidecar(*locate(file.path), file_index)
             indexed.append(Summarized(file.path, file.version.stamp, sidecar, file_index))
             records, places = sum(file_index.counts), len(file_index.points)
-            print(f"{printable(file.path)}: formats: {len(file_index.formats)}, records: {records}, places: {places}")
+            print(
+                f"{printable_path(file.path)}: formats: {len(file_index.formats)}, records: {records}, places: {places}"
+            )
     for fs, root in map(locate, files):
         start = f"{full_path(fs, root)}/"
         below = [file._replace(path=file.path[len(start) :]) for file in indexed if file.path.startswith(start)]

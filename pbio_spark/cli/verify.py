@@ -11,7 +11,7 @@ import typer
 
 from ecode.support.remedies import Remedies, recall_hint
 from pbio_spark.base.errors import PbioError
-from pbio_spark.cli.console import Files, each_file, items, name_damage, name_record, printable, report
+from pbio_spark.cli.console import Files, each_file, items, name_damage, name_record, printable_path, report
 from pbio_spark.storage.compressed import has_checksums
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import locate
@@ -63,7 +63,7 @@ def verify(
             sound = False
         if sound and not quiet:
             counts = f"formats: {len(scanner.formats)}, records: {scanner.ordinal}"
-            print(f"{printable(name)}: {sums.describe(counts)}")
+            print(f"{printable_path(name)}: {sums.describe(counts)}")
         return sound
 
     each_file(files, check, is_strict=True)

@@ -63,11 +63,19 @@ def jvm_log(spark, path):
         path.write_text(text.toString())
 
 
-@pytest.fixture
-def session(spark, s3, tmp_path, capsys):
-    """A session with the adapter and a database of its own. Afterwards, all that it has left behind is searched."""
-    own = spark.newSession()
+def open_session(spark, request):
+    """A new session that wants the adapter, and is the active one until the test ends."""
+    own, activate = spark.newSession(), spark._jvm.org.apache.spark.sql.classic.SparkSession.setActiveSession
     own.conf.set(ADAPTER, "true")
+    activate(own._jsparkSession)
+    request.addfinalizer(lambda: activate(spark._jsparkSession))
+    return own
+
+
+@pytest.fixture
+def session(spark, s3, tmp_path, capsys, request):
+    """A session with the adapter and a database of its own. Afterwards, all that it has left behind is searched."""
+    own = open_session(spark, request)
     assert pb.register(own)
     own.sql(f"CREATE DATABASE planted LOCATION '{tmp_path}/database'")
     own.sql("USE planted")
@@ -238,9 +246,8 @@ def test_without_the_adapter_the_catalog_gets_no_secret(spark, tmp_path):
 
 
 @pytest.mark.more
-def test_a_session_that_has_only_the_jar_hides_secrets_too(session, tmp_path):
-    unregistered = session.newSession()
-    unregistered.conf.set(ADAPTER, "true")
+def test_a_session_that_has_only_the_jar_hides_secrets_too(session, tmp_path, request):
+    unregistered = open_session(session, request)
     unregistered.range(1).write.format("pbio").options(**KEYS).save(str(tmp_path / "out"))
     assert unregistered.conf.get(REDACTED) == session.conf.get(REDACTED)
 
@@ -260,11 +267,12 @@ def test_a_failing_command_shows_no_secret(pbio, s3, keys, caplog, command):
 
 @pytest.mark.more
 @pytest.mark.parametrize(
-    "command", ["cat", "count", "formats", "schema", "verify", "hexdump", "lineage", "report -o r.html", "doctor"]
+    "command", ["cat", "count", "formats", "schema", "verify", "hexdump", "lineage", "report -o r.html", "cat --json"]
 )
 def test_a_command_that_reads_a_url_shows_no_secret(pbio, s3, keys, tmp_path, monkeypatch, command):
     monkeypatch.chdir(tmp_path)
-    ran = pbio(*command.split(), f"{s3.url}/{s3.name}/in/a.ffs".replace("://", f"://ann:{PLANTED}@"))
+    url = f"{s3.url}/{s3.name}/in/a.ffs".replace("://", f"://ann:{PLANTED}@")
+    ran = pbio(*command.split(), *[url] * (1 if command == "hexdump" else 2))
     assert ran.code == 0, ran.err
     assert PLANTED not in ran.out + ran.err + "".join(path.read_text() for path in tmp_path.glob("*.html"))
 

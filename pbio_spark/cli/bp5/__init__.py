@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 import typer
 
 from ecode.support.remedies import recall_hint
-from pbio_spark.cli.console import assignments, printable, progress_bar, report, table, track
+from pbio_spark.cli.console import assignments, printable, printable_path, progress_bar, report, table, track
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -153,6 +153,6 @@ def verify(folders: Folders) -> None:
                 wrong += 1
             failed |= wrong > 0
             if not wrong:
-                print(f"{printable(one.file.path)}: valid (steps: {len(one.dataset.steps)})")
+                print(f"{printable_path(one.file.path)}: valid (steps: {len(one.dataset.steps)})")
     if failed:
         raise typer.Exit(1)

@@ -213,6 +213,10 @@ def test_a_table_that_has_a_key_opens_and_does_not_show_or_pass_it_on(session, s
         print(session.sql(f"{statement} old").collect())
     with failing(REFUSED):
         session.sql("CREATE TABLE copy LIKE old")
+    session.sql("ALTER TABLE old UNSET TBLPROPERTIES ('option.storage.key', 'option.storage.secret')")
+    session.conf.set("fs.s3a.access.key", "new")
+    session.conf.set("fs.s3a.secret.key", "new")
+    assert (ids(session.table("old")), s3.requests[-1].access_key) == ([1, 2], "new")
 
 
 def strings(session, *texts):

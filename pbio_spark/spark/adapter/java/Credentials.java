@@ -44,14 +44,15 @@ final class Credentials {
         if (described == null && kind.startsWith("Create")) described = find(statement, "table");
         if (spec instanceof TableSpec) {
             TableSpec table = (TableSpec) spec;
-            Object provider = table.provider().isEmpty() ? SQLConf.get().defaultDataSourceName() : table.provider().get();
+            Object provider = find(table, "provider");
+            if (provider == null) provider = SQLConf.get().defaultDataSourceName();
             ask(provider, nameOf(statement), table.properties(), Plans.toMap(table.options()), find(table, "location"));
         } else if (described instanceof CatalogTable) {
             CatalogTable table = (CatalogTable) described;
             askOfFormat(find(table, "provider"), table.identifier(), table.properties(), table.storage());
         } else if (statement instanceof CreateTableLikeCommand) {
             checkCopy((CreateTableLikeCommand) statement);
-        } else if (kind.equals("CreateTableLike") || kind.equals("SetTableProperties") || kind.equals("SetTableLocation")) {
+        } else if (kind.matches("CreateTableLike|SetTableProperties|SetTableLocation")) {
             RelayTable altered = Plans.tableOf(find(statement, "table"));
             Object provider = altered == null ? find(statement, "provider") : altered.name;
             ask(provider, nameOf(statement), find(statement, "properties"), new HashMap(), find(statement, "location"));
@@ -74,7 +75,9 @@ final class Credentials {
             if (!(node instanceof DataSourceV2Relation) || Plans.tableOf(node) == null) continue;
             Map given = ((DataSourceV2Relation) node).options(), spelled = new HashMap();
             for (Object key : given.keySet()) {
-                if (text.toLowerCase().contains((String) key)) spelled.put(key, given.get(key));
+                String value = (String) given.get(key);
+                boolean isSpelled = text.contains(value) || value.matches("(?s).*['\"\\\\].*");  // or may be escaped
+                if (isSpelled && text.toLowerCase().contains((String) key)) spelled.put(key, value);
             }
             ask(Plans.tableOf(node).name, nameOf(statement), null, spelled, null);
         }

@@ -104,9 +104,17 @@ class RelayTable implements SupportsRead, SupportsWrite, SupportsMetadataColumns
     }
 
     /** Those that were declared, or else those that the data has, if they are columns of the table. */
-    public synchronized Transform[] partitioning() {
+    public Transform[] partitioning() { return partitioning(new HashMap()); }
+
+    /** The same for a write, whose options may have the credentials that lead to the data. */
+    synchronized Transform[] partitioning(Map ofQuery) {
         if (partitioning != null) return partitioning;
-        List names = (List) PythonSource.ask(name, pythonOptions(), PythonSource.question("partitioning"));
+        Map ofStore = new HashMap();
+        for (Object key : ofQuery.keySet()) {
+            if (((String) key).matches("(?i)storage(\\..*)?")) ofStore.put(key, ofQuery.get(key));
+        }
+        CaseInsensitiveStringMap given = Settings.forPython(markedOptions(), new CaseInsensitiveStringMap(ofStore));
+        List names = (List) PythonSource.ask(name, given, PythonSource.question("partitioning"));
         List columns = new ArrayList();
         for (Object columnName : names) {
             StructField column = findColumn((String) columnName);

@@ -27,7 +27,7 @@ class RelayWrite implements SupportsOverwriteV2, SupportsDynamicOverwrite, Logic
         this.info = info;
         ofTable = table.markedOptions();
         ofQuery = new HashMap(info.options());
-        Transform[] partitioning = table.partitioning();
+        Transform[] partitioning = table.partitioning(ofQuery);
         if (partitioning.length > 0) {
             ofTable.put("partitionColumns", Statements.partitionColumns(table.name, partitioning));
         }

@@ -17,6 +17,7 @@ from ecode.support.escaping import printable, printable_lines
 from ecode.support.remedies import recall_hint
 from ecode.support.tracebacks import CodedError
 from pbio_spark.base.remedies import spell_hint
+from pbio_spark.base.url_secrets import hide_url_secrets
 
 CODES: dict[str, str] = {
     # formats
@@ -69,6 +70,7 @@ CODES: dict[str, str] = {
     "PBIO_BAD_POINTER": "A pointer in a record leads out of it, or its target does not fit into the record.",
     "PBIO_BAD_RECORD": "A record's header contradicts the record or its format.",
     "PBIO_BAD_STRING": "A string in a record has no end, or is not text in the requested encoding.",
+    "PBIO_FORMULA": "Text for a CSV file would run as a formula in a spreadsheet; nothing was written.",
     "PBIO_BAD_VALUE": "A value does not fit the format, or exceeds a limit of the channel.",
     "PBIO_CANNOT_APPEND": "An append and its file differ in having an index, or in their compression.",
     "PBIO_DELETED_ROWS": "A Parquet file to convert has rows that its Delta table has deleted or replaced.",
@@ -114,6 +116,8 @@ CODES: dict[str, str] = {
     "PBIO_BAD_MESSAGE": "A Grid message is not XML, or breaks a rule of the protocol.",
     "PBIO_DISCONNECTED": "The connection to a peer of a gateway has ended, or the peer has ended the subscription.",
     "PBIO_NO_REPLY": "A Grid peer did not answer a request in time.",
+    "PBIO_OPEN_GATEWAY": "A gateway would listen beyond loopback, and its configuration does not say who may publish.",
+    "PBIO_UNNAMED_PRODUCER": "Grid events have sequence numbers, but their producer has no name of its own.",
     "PBIO_REFUSED": "A Grid peer refused a request, or could not make an event; the error quotes it.",
     "PBIO_BAD_STREAM": "A peer of a gateway sends something other than a thin stream, or an inconsistent stream.",
     "PBIO_LIMIT": "A peer of a gateway exceeds one of its limits; the hint names it.",
@@ -145,6 +149,7 @@ CODES: dict[str, str] = {
     "PBIO_UNEXPECTED_NULL": "A record has no value for a column that the user's schema declares NOT NULL.",
     "PBIO_UNFILLED": "No record fills a column, a record would lose a value, or a name or a program has no use.",
     "PBIO_UNKNOWN_OPTION": "The option does not exist.",
+    "PBIO_STORED_CREDENTIAL": "Spark would keep a credential in its catalog, its event log or a checkpoint.",
     "PBIO_UNSUPPORTED_OPERATION": "A statement or a function of Spark does not work on this table; nothing changed.",
     "PBIO_USE_A_CHANNEL": "A stream cannot write to a folder of this file system: a batch might appear twice.",
 }
@@ -238,7 +243,7 @@ class PbioError(CodedError):
         lines = [f"[{self.code}] {reason}"]
         lines += [f"  at: {printable(known)}"] if known else []
         lines += [f"  hint: {printable(spell_hint(hint))}"] if (hint := recall_hint(self)) else []
-        return "\n".join(lines)
+        return hide_url_secrets("\n".join(lines))
 
     def __reduce__(self) -> tuple[Callable[..., PbioError], tuple[Any, ...]]:
         return _rebuild, (type(self), self.code, self.reason, dict(self.__dict__))

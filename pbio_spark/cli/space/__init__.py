@@ -18,6 +18,7 @@ from pbio_spark.cli.console import (
     e_code,
     printable,
     printable_lines,
+    printable_path,
     report,
     said_type,
     size,
@@ -50,7 +51,7 @@ def init(root: Root) -> None:
     """
     from pbio_spark.channels import ChannelSpace
 
-    print(f"{printable(root)}: space {ChannelSpace.create(root).id}")
+    print(f"{printable_path(root)}: space {ChannelSpace.create(root).id}")
 
 
 @app.command()
@@ -365,7 +366,7 @@ def compact(
       pbio space compact space
     """
     count = open_space(root).compact(small=small, target=target)
-    print(f"{printable(root)}: {count} files combined")
+    print(f"{printable_path(root)}: {count} files combined")
 
 
 @app.command()
@@ -385,7 +386,7 @@ def vacuum(
         print(f"{printable(name)}: old events removed")
     for subscriber in removed.subscribers:
         print(f"{printable(subscriber.name)}: expired subscriber removed")
-    print(f"{printable(root)}: {removed.files} files removed ({removed.bytes} bytes)")
+    print(f"{printable_path(root)}: {removed.files} files removed ({removed.bytes} bytes)")
 
 
 @app.command()
@@ -407,7 +408,9 @@ def verify(root: Root) -> None:
         raise typer.Exit(1)
     state = space.history.catch_up()
     events = sum(info.events for info in state.channels.values())
-    print(f"{printable(root)}: valid (commits: {state.version}, channels: {len(state.channels)}, events: {events})")
+    print(
+        f"{printable_path(root)}: valid (commits: {state.version}, channels: {len(state.channels)}, events: {events})"
+    )
     if left := leftovers(space):
         print(f"data files that no commit names, of active or dead writers: {len(left)}")
     for path in space.folder.strangers():

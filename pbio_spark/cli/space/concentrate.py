@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from itertools import takewhile
 from typing import TYPE_CHECKING, Annotated
 
-from pbio_spark.cli.console import duration, printable, size
+from pbio_spark.cli.console import duration, printable_path, size
 from pbio_spark.cli.space.derive import Root
 from pbio_spark.storage.backoff import Backoff
 
@@ -45,15 +45,17 @@ def concentrate(
     limits = ConcentratorLimits(linger / 1000, publication, waiting)
     made = Concentrator(ChannelSpace.open(root, concentrator="off"), limits)
     with until_signal(math.inf if seconds is None else seconds) as reports, made:
-        print(f"{printable(root)}: process {made.process} commits for the writers at {made.place.socket}", flush=True)
+        print(
+            f"{printable_path(root)}: process {made.process} commits for the writers at {made.place.socket}", flush=True
+        )
         reported = 0
         for is_due in reports:
             if made.failure is not None:
                 break
             if is_due and made.totals.publications != reported:
-                print(f"{printable(root)}: {_said(made)}, writers: {made.writers}", flush=True)
+                print(f"{printable_path(root)}: {_said(made)}, writers: {made.writers}", flush=True)
                 reported = made.totals.publications
-    print(f"{printable(root)}: {_said(made)}")
+    print(f"{printable_path(root)}: {_said(made)}")
     if made.failure is not None:
         raise made.failure
 

@@ -109,7 +109,8 @@ FILE_OFFSET = StoredFormat("offset of a file stream", 4, "PBIO_BAD_OFFSET")
 digests are of SHA-256."""
 STORED_SCHEMA = StoredFormat("stored schema of a stream", 1, "PBIO_BAD_SCHEMA_LOCATION")
 FORGOTTEN = StoredFormat("list of forgotten files", 1, "PBIO_BAD_SCHEMA_LOCATION")
-CHANNEL_OFFSET = StoredFormat("offset of a channel stream", 1, "PBIO_BAD_OFFSET")
+CHANNEL_OFFSET = StoredFormat("offset of a channel stream", 2, "PBIO_BAD_OFFSET")
+"""Version 2 is written only among the events that came before the stream's modulator."""
 BP5_OFFSET = StoredFormat("offset of a BP5 stream", 1, "PBIO_BAD_OFFSET")
 RELAY_PROGRESS = StoredFormat("progress of a Kafka relay", 1, "PBIO_BAD_OFFSET")
 """Version 1 is plain text, a position and the ID of a topic; any later one must be a JSON object."""

@@ -11,6 +11,7 @@ from tests.hints.following import Hint, measured, put, read, to_options
 from tests.spark import by_hand
 from tests.spark.channels.query import Query, columns
 from tests.spark.ingest.job import Job
+from tests.spark.local import load
 
 KM = measured("km")
 METRES = pbio.evolve(KM, measured("m"), changes={})
@@ -109,14 +110,31 @@ def test_a_stored_column_is_widened_as_hinted(caplog, pattern):
     assert Hint(run_with, pattern, None, '"integer"').follow(caplog) == [{"x": 2**40}]
 
 
-def test_the_filter_in_the_hint_gets_the_stored_events_that_the_modulator_of_a_stream_skips(caplog):
-    create_channel().submit([{"x": 1}, {"x": 2}])
+@pytest.mark.parametrize("pattern", [r"startingOffsets=\S+", r"failOnDataLoss=\w+"])
+@pytest.mark.parametrize("is_stream", [False, True])
+def test_a_modulator_with_state_can_start_after_the_stored_events(caplog, pattern, is_stream):
+    channel = create_channel()
+    channel.submit({"x": 1})
 
-    def stream(text):
-        return Query(Path("in"), channel="c", startingOffsets="earliest", **to_options(text)).batch()
+    def read_new(text):
+        options = {"channel": "c", "modulator": "{ static int n = 0; return ++n; }", "startingOffsets": "earliest"}
+        options |= to_options(text)
+        query = Query(Path("in"), subscriber="board", **options) if is_stream else load("in", **options)
+        channel.submit({"x": 2})
+        return query.batch() if is_stream else load("in", **options)
 
-    modulator = 'modulator={"filter": "{ return input.x > 1; }"}'
-    assert Hint(stream, "filter='(.*)' in place", None, modulator, r"filter=\1").follow(caplog) == [{"x": 2}]
+    assert Hint(read_new, pattern, None).follow(caplog) == [{"x": 2}]
+
+
+def test_a_batch_with_a_modulator_can_end_after_the_commit_that_its_end_divides(caplog):
+    def read_high(text):
+        return load("in", channel="c", modulator="{ return input.x > 1; }", **to_options(text))
+
+    channel = create_channel()
+    read_high("")
+    version = channel.submit([{"x": 1}, {"x": 2}, {"x": 3}]).version
+    hint = Hint(read_high, r"endingOffsets=\S+", None, f"endingOffsets={version}.0.2")
+    assert hint.follow(caplog) == [{"x": 2}, {"x": 3}]
 
 
 def test_a_stream_without_a_schema_is_first_offered_the_stored_schema(caplog):

@@ -117,29 +117,44 @@ def test_the_hint_for_a_subscriber_delivers_the_right_events(hint, caplog):
     assert hint.follow(caplog) == hint.expected
 
 
-HIGH = "{ return input.x > 100; }"
+COUNTING = pbio.Modulator(filter="{ static int n = 0; return ++n; }")
+HIGH = pbio.Modulator(filter="{ return input.x > 100; }")
 
 
-def watch_high(text, **options):
-    channel = pbio.ChannelSpace.open("in").channel("c")
-    code = to_arguments(text) or {"modulator": pbio.Modulator(filter=HIGH)}
-    with channel.subscribe(**{"start": "earliest", "name": "board"} | code | options) as subscription:
-        return values_of(subscription)
-
-
-def test_the_filter_in_the_hint_gets_the_stored_events_that_a_modulator_skips(caplog):
-    open_channel().submit([{"x": 50}, {"x": 110}])
-    assert Hint(watch_high, r"(filter='.*') in place", None).follow(caplog) == [110]
-
-
-def test_a_modulator_is_told_only_of_events_that_it_asks_for_and_skips(caplog):
+def watch(text, modulator=COUNTING, start="earliest"):
     channel = open_channel()
-    assert watch_high("") == []
-    channel.submit({"x": 110})
-    assert watch_high("") == watch_high("", name="sharing") == [110]
-    other = "modulator=pbio.Modulator(filter='{ return input.x > 1; }')"
-    for _ in range(2):
-        with pytest.raises(pbio.PbioError, match="PBIO_EVENTS_GONE"):
-            watch_high(other, name="new")
-    assert watch_high(other, name="new", start="latest") == watch_high(other, name="new") == []
-    assert caplog.messages == []
+    with channel.subscribe(**{"start": start, "name": "board", "modulator": modulator} | to_arguments(text)) as board:
+        channel.submit({"x": 130})
+        return values_of(board)
+
+
+@pytest.mark.parametrize("pattern", [r"start='\w+'", r"fail_on_loss=\w+"])
+def test_code_with_state_can_start_after_the_stored_events(caplog, pattern):
+    open_channel().submit({"x": 110})
+    assert Hint(watch, pattern, None).follow(caplog) == [130]
+
+
+def test_code_with_state_can_seek_its_own_first_event(caplog):
+    open_channel().submit({"x": 110})
+    with open_channel().subscribe(modulator=COUNTING) as board:
+        open_channel().submit({"x": 120})
+        hint = Hint(lambda start: board.seek(start) or values_of(board), r"start='([\d.]+)'", None, "earliest")
+        assert hint.follow(caplog) == [120]
+
+
+def test_a_modulator_can_start_at_the_first_kept_event(caplog):
+    channel = open_channel(keep="subscribed")
+    with channel.subscribe(lambda _: None, name="archive") as archive:
+        channel.submit({"x": 110})
+        archive.run()
+    channel.space.vacuum(grace=0, linger=0)
+    channel.submit({"x": 120})
+    assert Hint(partial(watch, modulator=HIGH, start="1.0.0"), r"start='\w+'", None).follow(caplog) == [120, 130]
+
+
+def test_a_position_among_the_events_of_former_code_can_become_that_of_its_commit(caplog):
+    with open_channel().subscribe(modulator=HIGH) as former:
+        open_channel().submit([{"x": 1}, {"x": 110}, {"x": 120}])
+        next(former.events())
+    hint = Hint(partial(watch, modulator=HIGH, start=former.position), r"start='[\d.]+'", None)
+    assert hint.follow(caplog) == [110, 120, 130]

@@ -8,7 +8,7 @@ import logging
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, Literal
 
 from ecode.support.suggest import did_you_mean
 from morph.suspects.find import check_text, check_values
@@ -32,6 +32,7 @@ from pbio_spark.channels.log.state import ChannelInfo, State, dropped_to_error
 from pbio_spark.channels.named import AnyChannel
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
+from pbio_spark.channels.presence.starts import EarlyStart, find_start, is_foreign
 from pbio_spark.channels.presence.subscribers import ANONYMOUS, new_anonymous
 from pbio_spark.channels.presence.watch import watch, watch_parent
 from pbio_spark.channels.types import channel_format
@@ -308,7 +309,7 @@ class Control:
         modulator: Modulator,
         subscriber: str | None,
         expire_after: Duration,
-        start: Position | None = None,
+        start: EarlyStart | Literal["latest"] = "latest",
         named: str | None = None,
     ) -> tuple[ChannelInfo, str, bool]:
         """A channel derived for one subscriber, or shared by several that want the same; the name that marks this
@@ -316,7 +317,7 @@ class Control:
 
         Args:
             subscriber: its name; None for one that is forgotten when it leaves.
-            start: where in the parent it goes on if the code is new to it.
+            start: where in the parent it begins or goes on if the code is new to it.
             named: the ID of the version of the parent that its program names. Without one, kept code goes on unasked.
         """
         seen = parent.format
@@ -329,7 +330,8 @@ class Control:
         # Static variables of its programs are state, too. A live source finds equal code by itself.
         is_shared = modulator.is_shared and not derivation.is_ordered and not parent.is_live
         name = name or _own_name(parent, own, derivation, presence, is_shared=is_shared)
-        if is_shared and not self._can_share(folder, name, derivation, presence, start):
+        first = None if start == "latest" else find_start(self.history, start, parent, None)
+        if is_shared and not self._can_share(folder, name, derivation, presence, first):
             name = _own_name(parent, own, derivation, presence, is_shared=False)
 
         meant = named if attached else parent.format
@@ -349,7 +351,8 @@ class Control:
             self.history.commit(create)
             info = self.history.channel_named(name)
             is_new = info is not None and subscribers.read(folder, info.id, presence) is None
-            if info is not None and watch(self.history, folder, info, presence, expire_after, start):
+            first = None if start == "latest" else find_start(self.history, start, parent, info)
+            if info is not None and watch(self.history, folder, info, presence, expire_after, first):
                 watch_parent(self.history, parent)
                 if not is_new:
                     _warn_if_changed(presence, self._derivation(info), derivation)
@@ -394,6 +397,8 @@ class Control:
         info = self.history.channel_named(name)
         if info is None or subscribers.read(folder, info.id, presence) is not None:
             return True
+        if start is not None and start.version > info.id and is_foreign(self.history, start, info.id, {wanted.parent}):
+            return False
         is_whole = start is None or (info.since == info.id and info.gone <= start)
         return is_whole and self._derivation(info).keeps_nulls and making(info.derivation) == making(wanted)
 

@@ -126,8 +126,9 @@ class ChannelInfo:
 
     @property
     def is_derived(self) -> bool:
-        """Whether sources derive it now."""
-        return self.derivation is not None and (self.derivation.when == "always" or self.is_watched)
+        """Whether sources derive it now. They derive a modulator's channel from its first commit on."""
+        how = self.derivation
+        return how is not None and (how.when == "always" or how.is_temporary or self.is_watched)
 
 
 class State:

@@ -30,7 +30,6 @@ class MissCause(NamedTuple):
 
 GONE = MissCause("they are no longer kept")
 REPLACED = MissCause("its code was replaced before they were read")
-IN_SPARK = MissCause("Spark runs code only at the sources")
 AT_SOURCES = MissCause(
     "code that has state or calls services runs only at the sources",
     "to get them, subscribe as before; if the earlier code is doubted but right, open the space with strict=False",

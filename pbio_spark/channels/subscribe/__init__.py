@@ -12,7 +12,8 @@ options       the options of a subscriber
 delivered     events as subscribers get them
 calls         refuses `async` handlers, and a second thread
 consumer      what every subscriber has: its channel, types, handlers and presence
-catch_up      `CatchUp`: runs new code at the subscriber, on the events that came before sources had it
+catch_up      `CatchUp`: runs a modulator at its reader, on the events that came before sources had it
+backlog_start `StoredEvents`: which of these a reader gets, or why it cannot
 awaited       `AwaitedEvents`: events for `async for`
 held          `HeldEvents`: how far tasks that share events can acknowledge
 log_feed      `LogFeed`: follows one channel in the log, hands out its events, acknowledges them

@@ -1,7 +1,7 @@
-"""`CatchUp`: runs a subscriber's new code at the subscriber, on the events that came before sources had it.
+"""`CatchUp`: runs a modulator at its reader, on the events that came before sources had it.
 
-A modulator's channel has no events before the commit that created it. A stored position before that commit is
-therefore one in the parent, so a subscriber that is killed while it catches up needs nothing else to go on.
+A position before the commit that created the modulator's channel is one in the parent, so a reader that is killed while
+it catches up needs nothing else to go on.
 """
 
 from __future__ import annotations
@@ -17,112 +17,87 @@ import pyarrow as pa
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import PUT_BACK
-from pbio_spark.channels.commits.commit import Create
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.datafiles.prepared import find_item_offsets
-from pbio_spark.channels.derive.control import making
 from pbio_spark.channels.derive.deriver import Deriver
-from pbio_spark.channels.derive.step import EventSlice, Tally
+from pbio_spark.channels.derive.step import EventSlice, StageStep, Tally
 from pbio_spark.channels.log.state import ChannelInfo
-from pbio_spark.channels.position import Position
-from pbio_spark.channels.presence import subscribers
-from pbio_spark.channels.presence.returning import AT_SOURCES, GONE, REPLACED, report_missed
-from pbio_spark.channels.subscribe.consumer import Consumer
+from pbio_spark.channels.presence.missed import LossPolicy
 from pbio_spark.channels.subscribe.data_files import DataFiles
 from pbio_spark.channels.subscribe.reading import EventRange, Extent, FileRange, read_stretch
 from pbio_spark.engine.columns import Encoded
 from pbio_spark.engine.reading.plan import ReadPlan
-from pbio_spark.formats.store import stored_format
+from pbio_spark.formats.store import FormatStore, stored_format
 from pbio_spark.wire import MAGIC
 from pbio_spark.wire.resync import numbered
-
-
-def plan_catch_up(consumer: Consumer, name: str, deriver: Deriver) -> CatchUp | None:
-    """What a named subscriber has yet to read of its channel's parent. Reports the events that it cannot get."""
-    history = consumer.history
-    policy = consumer.options.loss_policy
-    stored = subscribers.read(consumer.folder, consumer.channel.id, name)
-    child = history.channel(consumer.channel.id)
-    if stored is None or not stored.is_catching_up or child is None or (code := child.derivation) is None:
-        return None
-    if (parent := history.channel(code.parent)) is None:
-        return None
-    # The backlog is older than any change of the code or its parameters, so it gets those of the beginning.
-    first = getattr(history.entry(child.id), "change", None)
-    if not isinstance(first, Create) or (making(first.derivation), first.format) != (making(code), child.format):
-        report_missed(history, parent, name, stored.position, child.id, REPLACED, policy)
-        return None
-    if code.is_ordered or code.writes or code.services:
-        report_missed(history, parent, name, stored.position, child.id, AT_SOURCES, policy)
-        return None
-    if stored.position < parent.gone:
-        report_missed(history, parent, name, stored.position, min(parent.first, child.id), GONE, policy)
-    child = replace(child, derivation=first.derivation, version=child.id)
-    return CatchUp(consumer, parent, child, max(stored.position, parent.gone), deriver)
 
 
 class CatchUp:
     """Derives events as a source would have, but leaves them the positions of their parents.
 
+    It pickles with the programs that it has compiled.
+
     Attributes:
         parent: the channel that is read.
-        start: the first position to read there.
         stop: the commit from which on sources run the code.
     """
 
     def __init__(
-        self, consumer: Consumer, parent: ChannelInfo, child: ChannelInfo, start: Position, deriver: Deriver
+        self, parent: ChannelInfo, child: ChannelInfo, formats: FormatStore, deriver: Deriver, policy: LossPolicy
     ) -> None:
         assert child.derivation is not None
-        self.parent, self.start, self.stop = parent, start, child.id
-        self._consumer, self._deriver, self._child = consumer, deriver, child
+        self.parent, self.stop = parent, child.id
+        self._formats, self._deriver, self._child, self._policy = formats, deriver, child, policy
         self._stage, self._parameters = deriver.enqueue(parent, child), child.derivation.parameters.values
         self._reported: set[Doubt] = set()
 
-    def format_of(self, piece: EventRange) -> str:
-        """The ID of the format of what the code makes of some events."""
-        return piece.group.format if self._stage.output is None else self._stage.output.id.hex()
-
     def as_derived(self, piece: EventRange) -> EventRange:
-        """A piece with what the log says of derived events: they name their code, and have no sequence numbers."""
-        return replace(piece, group=replace(piece.group, derivation=self._child.version, sequence=None, sequences=None))
+        """A piece of the parent as one of the modulator's channel: its events name their code, and have no numbers."""
+        form = piece.group.format if self._stage.output is None else self._stage.output.id.hex()
+        group = replace(piece.group, channel=self.stop, format=form, derivation=self._child.version)
+        return replace(piece, group=replace(group, sequence=None, sequences=None), source=piece.group)
+
+    def compile(self, format_id: str) -> StageStep | str:
+        """The code for the parent's events of a format, or why it rejects them. Reports a doubt about their way."""
+        try:
+            step, doubt = self._deriver.step_of(self._child, self._stage, stored_format(format_id, self._formats))
+        except PbioError as error:
+            if error.code != "PBIO_REJECTED":
+                raise
+            return error.reason
+        if doubt is not None:
+            report_doubt(doubt, self._policy.strict, reported=self._reported)
+        return step
 
     def read(self, files: DataFiles, plan: ReadPlan, piece: EventRange) -> Iterator[pa.RecordBatch]:
-        """What the code makes of a piece, as from `DataFiles.read`. Events on which it fails are a doubt."""
-        names = {self.parent.id: self.parent.name}
-        if (items := files.read_bytes(FileRange.of([piece], names))) is None:
+        """What the code makes of a piece from `as_derived`, as from `DataFiles.read`. Reports its traps."""
+        stored, tally = piece.as_stored(), Tally()
+        if (items := files.read_bytes(FileRange.of([stored], {self.parent.id: self.parent.name}))) is None:
             return
-        group, tally = piece.group, Tally()
+        group, path = stored.group, files.path_of(piece.path)
         if (offsets := find_item_offsets(items, group.count)) is None:
             reason = "the file has other events than the log says"
-            raise PbioError("PBIO_BAD_LOG", reason, file=piece.path, offset=piece.start, hint=PUT_BACK)
+            raise PbioError("PBIO_BAD_LOG", reason, file=path, offset=piece.start, hint=PUT_BACK)
         ordinals = np.arange(piece.first, piece.stop) - group.ordinal
         events = EventSlice(Encoded(pa.py_buffer(items), np.array(offsets, np.int64)), ordinals)
-        for kept, made in self._derive(piece, events, tally):
-            self._report_traps(piece, tally, warns=False)  # A strict subscriber must not get past them.
+        for kept, made in self._derive(group.format, events, tally):
+            self._report_traps(piece, tally, warns=False)  # A strict reader must not get past them.
             data = io.BytesIO(b"".join((MAGIC, made.buffer)))
-            stretch = FileRange.of(_split_into_runs(piece, kept + group.ordinal, made.offsets + len(MAGIC)), names)
-            yield from read_stretch(plan, stretch, data, self._consumer.folder.path(piece.path))
+            runs = _split_into_runs(piece, kept + group.ordinal, made.offsets + len(MAGIC))
+            yield from read_stretch(plan, FileRange.of(runs, {self.stop: self._child.name}), data, path)
         self._report_traps(piece, tally, warns=True)
 
     def _report_traps(self, piece: EventRange, tally: Tally, *, warns: bool) -> None:
         if tally.trapped:
             missed = f"{numbered(tally.trapped, 'event')} of commit {piece.version}, on which its code fails"
-            reason = f"the subscriber {self._consumer.name!r} misses {missed}; the first: {tally.reason}"
-            self._consumer.options.loss_policy.report(reason, warns=warns)
+            reason = f"a reader of {self.parent.name!r} misses {missed}; the first: {tally.reason}"
+            self._policy.report(reason, warns=warns)
 
-    def _derive(self, piece: EventRange, events: EventSlice, tally: Tally) -> Iterator[tuple[Int64s, Encoded]]:
+    def _derive(self, format_id: str, events: EventSlice, tally: Tally) -> Iterator[tuple[Int64s, Encoded]]:
         """The ordinals of the events that pass, and what has become of them."""
-        try:
-            form = stored_format(piece.group.format, self._consumer.formats)
-            step, doubt = self._deriver.step_of(self._child, self._stage, form)
-        except PbioError as error:
-            if error.code != "PBIO_REJECTED":
-                raise
-            tally.add(piece.events, error.reason)
+        if isinstance(step := self.compile(format_id), str):
+            tally.add(len(events.ordinals), step)
             return
-        if doubt is not None:
-            report_doubt(doubt, self._consumer.options.strict, reported=self._reported)
         for result in step.run(events, self._parameters, None, tally):
             if len(result.ordinals):
                 yield result.ordinals, events.take(result.ordinals) if result.encoded is None else result.encoded

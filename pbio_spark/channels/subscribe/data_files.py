@@ -54,6 +54,10 @@ class DataFiles:
             with source:
                 yield from read_stretch(plan, part, source, self._folder.path(name), shift)
 
+    def path_of(self, name: str) -> str:
+        """The path of a data file, for messages."""
+        return self._folder.path(name)
+
     def read_bytes(self, stretch: FileRange) -> bytes | None:
         """The raw items of a stretch of one commit; None if they are lost and loss is allowed."""
         for part, source, name, shift in self._open(stretch):

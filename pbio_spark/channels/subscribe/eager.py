@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Unpack
 
+from ecode.support.remedies import Remedy
 from pbio_spark.base.quantities import Duration
 from pbio_spark.channels.derive.modulator import Modulator, ModulatorOptions, to_modulator
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
-from pbio_spark.channels.presence.watch import PRESENCE
-from pbio_spark.channels.subscribe.catch_up import plan_catch_up
+from pbio_spark.channels.presence.watch import PRESENCE, release
+from pbio_spark.channels.subscribe.backlog_start import StoredEvents
 from pbio_spark.channels.subscribe.consumer import ChannelStage, Consumer, Demodulator, Handlers
 from pbio_spark.channels.subscribe.log_feed import LogFeed
 from pbio_spark.channels.subscribe.options import SubscriptionOptions
@@ -42,12 +43,18 @@ class EagerSubscription(Subscription):
             demodulator: sees each event before the handler, which gets its result.
         """
         self._space = space
-        self._consumer = present_consumer(space, info, handlers, presence, options, demodulator)
-        catch_up = None
-        if self.name is not None:
-            self._resume_stages(self.name, demodulator)
-            catch_up = plan_catch_up(self._consumer, self.name, space._control.deriver)
-        self._feed = LogFeed(self._consumer, catch_up)
+        try:
+            self._consumer = present_consumer(space, info, handlers, presence, options, demodulator)
+            if self.name is not None:
+                self._resume_stages(self.name, demodulator)
+            may_catch_up = options.has_modulator or (info.is_temporary and not options.is_new)
+            backlog = StoredEvents(space, options.loss_policy, _spell_start) if may_catch_up else None
+            self._feed = LogFeed(self._consumer, backlog)
+        except BaseException:
+            if options.is_new:  # Otherwise its next attempt would resume, whatever its start.
+                subscribers.forget(space.folder, info.id, presence)
+                release(space.history, space.folder, info.id)
+            raise
 
     def _resume_stages(self, name: str, demodulator: Demodulator | None) -> None:
         """A subscriber that has left shared code first reads what that code had made for it."""
@@ -131,6 +138,10 @@ class EagerSubscription(Subscription):
         """End the subscription, under any name: with the last subscriber, the code at the sources is removed."""
         self.close()
         self._leave()
+
+
+def _spell_start(start: str) -> Remedy:
+    return Remedy("{start}='{}'", start)
 
 
 def present_consumer(

@@ -111,6 +111,11 @@ class LogFollower:
         """A cut, and the version from which on its losses have been reported."""
         self._read_at = time.time()  # the monotonic clock stands still while the machine is suspended
 
+    def follow_other(self, info: ChannelInfo) -> LogFollower:
+        """A follower of another channel, which treats losses alike."""
+        strict = self._policy.strict
+        return LogFollower(self._folder, self._history, [info], fail_on_loss=self._fail_on_loss, strict=strict)
+
     def start(self, where: Literal["earliest", "latest"] | Position | int) -> LogOffset:
         """Where reading begins; an integer is a time of publication, in microseconds since 1970 UTC.
 
@@ -204,7 +209,7 @@ class LogFollower:
         """The events from one place to another, in the order of the log. Raises PBIO_EVENTS_GONE, PBIO_BAD_OFFSET."""
         self.checked(end)
         # Channels have no events from before their creation.
-        version = max(start.position.version, min(self.infos, default=end.version))
+        version = max(start.position.version, 0 if start.backlog_end else min(self.infos, default=end.version))
         while Position(version) < end and (pieces := self.read(version, start)) is not None:
             for piece in pieces:
                 cut = piece.between(start.start(piece.group.channel), end)

@@ -34,6 +34,7 @@ from pbio_spark.storage.backoff import Backoff
 
 if TYPE_CHECKING:
     from pbio_spark.channels.subscribe.awaited import Ready
+    from pbio_spark.channels.subscribe.backlog_start import StoredEvents
     from pbio_spark.channels.subscribe.catch_up import CatchUp
 
 _PAUSE = 0.001
@@ -50,9 +51,10 @@ _MOST_READY = 1000
 class LogFeed:
     """Implements `EventFeed` for a durable channel."""
 
-    def __init__(self, consumer: Consumer, catch_up: CatchUp | None = None) -> None:
-        """With `catch_up`, it first reads the parent of the consumer's channel."""
-        self._consumer, self._options, self._catch_up = consumer, consumer.options, catch_up
+    def __init__(self, consumer: Consumer, backlog: StoredEvents | None = None) -> None:
+        """With `backlog`, a position before the consumer's channel is one in the parent."""
+        self._consumer, self._options, self._backlog = consumer, consumer.options, backlog
+        self._catch_up: CatchUp | None = None
         self._folder, self._history = consumer.folder, consumer.history
         options, name, channel = consumer.options, consumer.name, consumer.channel
         self._stored = None if name is None or options.is_new else subscribers.read(self._folder, channel.id, name)
@@ -65,7 +67,7 @@ class LogFeed:
         position = self._find(options.start) if self._stored is None else self._follower.checked(self._stored.position)
         if self._stored is None and options.left_at is not None:
             position = min(position, self._skip_gone(options.left_at))
-        self.position = max(position, self._first)
+        self._go_to(position, resuming=None if self._stored is None else name, is_new=True)
         self._given = self._passed = self.position  # after the last event delivered, and the last one examined
         self._ranges_read = 0
         self._handled: Position | None = None
@@ -76,10 +78,19 @@ class LogFeed:
         if name is not None and options.left_at is not None and asks_for_latest:
             warn_of_backlog(self._history, channel.id, name, self.position)
 
-    @property
-    def _first(self) -> Position:
-        """There is nothing to wait for before it."""
-        return Position(self._consumer.channel.id) if self._catch_up is None else self._catch_up.start
+    def _go_to(self, position: Position, resuming: str | None = None, *, is_new: bool = False) -> None:
+        """Move to a position that the subscriber asks for, or at which a name is `resuming`."""
+        channel, catch_up = self._consumer.channel, None
+        if self._backlog is None:
+            position = max(position, Position(channel.id))  # there is nothing to wait for before it
+        elif resuming is None:
+            position, catch_up = self._backlog.enter(channel, position, stays=not is_new)
+        else:
+            position, catch_up = self._backlog.resume(channel, resuming, position)
+        self.position = position
+        if catch_up is not self._catch_up:
+            self._catch_up = catch_up
+            self._follow()
 
     @property
     def _stop(self) -> float:
@@ -186,7 +197,8 @@ class LogFeed:
         where = checked_start(start)
         if isinstance(where, Position) and self._consumer.return_to(where):
             self._follow()
-        self.position = max(self._find(start), self._first)
+        self._follower.end = self._follower.now()
+        self._go_to(self._find(start))
 
     def replacing_code(self) -> AbstractContextManager[None]:
         return nullcontext()  # events wait in the log
@@ -221,9 +233,8 @@ class LogFeed:
     def _move_on(self) -> None:
         """Between two commits: go to another channel, if the subscriber's events are there from now on."""
         consumer = self._consumer
-        if self._catch_up is not None and self._catch_up.stop <= self.position.version:
-            self._catch_up = None
-            self._follow()
+        if (self._catch_up is None) == (self.position.version < consumer.channel.id):
+            self._go_to(self.position)
         while consumer.stop <= self.position.version and self.position == Position(self.position.version):
             self._store_handled()
             consumer.next_stage(min(self._given, self.position))
@@ -272,6 +283,8 @@ class LogFeed:
         where = checked_start(start)
         if where == "latest":
             self._check_dropped()
+        elif self._backlog is not None:
+            return self._follower.checked(self._backlog.find(self._consumer.channel, where))
         return self._follower.start(where).start(self._consumer.channel.id)
 
     def _skip_gone(self, position: Position) -> Position:
@@ -329,17 +342,14 @@ class LogFeed:
         if not pieces:
             return
         catch_up = self._catch_up
-        answer = self._consumer.planner.plan_of(
-            pieces[0].group.format if catch_up is None else catch_up.format_of(pieces[0])
-        )
+        first = pieces[0] if catch_up is None else catch_up.as_derived(pieces[0])
+        answer = self._consumer.planner.plan_of(first.group.format)
         if answer is None:
             self._passed = max([self._passed, *(piece.group.end_in(piece.version) for piece in pieces)])
             return
         plan, type_ = answer
         passed = pieces[-1].group.end_in(pieces[-1].version)
-        if catch_up is not None:
-            pieces = list(map(catch_up.as_derived, pieces))
-        elif self._footers is not None:
+        if catch_up is None and self._footers is not None:
             excluding = plan_to_block_filter(plan, stored_format(pieces[0].group.format, self._consumer.formats))
             pieces = self._footers.kept(pieces, lambda _: excluding)
         name, mode, together = self._consumer.channel.name, self._options.mode, None
@@ -369,6 +379,8 @@ class LogFeed:
         resolved = self._follower.resolved(piece)
         if resolved is None:
             return
+        if self._catch_up is not None:
+            resolved = self._catch_up.as_derived(resolved)
         name, group, published = self._consumer.channel.name, resolved.group, to_datetime(piece.published)
         mode, arrays = self._options.mode, self._options.arrays
         done = Position(piece.version)

@@ -6,7 +6,8 @@ All channels of a space share one order, so one position is enough, however many
 to read some channels later than others, the offset says so until it gets there: `"from": {"5": "14.0.0"}`. It also
 keeps how far former channels were read: `"left": {"7": "9.0.2"}`. Channels are named by their IDs,
 since a channel that is dropped and created again is a different one. The IDs of the formats seen (`"formats":
-["0200..."]`) let the next run recognise a new format.
+["0200..."]`) let the next run recognise a new format. While a stream runs its modulator on events that came before
+sources had it, the position is one in the parent, and `"backlogEnd": 14` says up to which commit.
 """
 
 from __future__ import annotations
@@ -33,6 +34,8 @@ class LogOffset:
         channels: the IDs of the channels read; None in old offsets, which lack them.
         left: by ID, how far former channels were read.
         formats: the IDs of the formats of events so far, in hexadecimal; None before the first event.
+        backlog_end: the commit from which on sources run the reader's modulator, if it has events to read before that;
+            otherwise 0.
     """
 
     position: Position
@@ -40,6 +43,7 @@ class LogOffset:
     channels: frozenset[int] | None = None
     left: Mapping[int, Position] = field(default_factory=dict)
     formats: frozenset[str] | None = None
+    backlog_end: int = 0
 
     @classmethod
     def of(cls, starts: Mapping[int, Position], end: Position) -> LogOffset:
@@ -50,20 +54,22 @@ class LogOffset:
     def at(self, position: Position) -> LogOffset:
         """The offset at a later position."""
         starts = {channel: start for channel, start in self.starts.items() if start > position}
-        return replace(self, position=position, starts=starts)
+        backlog_end = self.backlog_end if position.version < self.backlog_end else 0
+        return replace(self, position=position, starts=starts, backlog_end=backlog_end)
 
     def start(self, channel: int) -> Position:
         """The position at which reading a channel continues."""
         return max(self.position, self.starts.get(channel, self.position))
 
 
-class _Stored(msgspec.Struct, omit_defaults=True, rename={"starts": "from"}):
+class _Stored(msgspec.Struct, omit_defaults=True, rename={"starts": "from", "backlog_end": "backlogEnd"}):
     space: str
     position: str
     channels: list[int] | None = None
     formats: list[str] | None = None
     starts: dict[int, str] = {}
     left: dict[int, str] = {}
+    backlog_end: int = 0
 
 
 def offset_to_json(offset: LogOffset, space: str) -> dict[str, Any]:
@@ -78,9 +84,12 @@ def offset_to_json(offset: LogOffset, space: str) -> dict[str, Any]:
         str(offset.position),
         None if offset.channels is None else sorted(offset.channels),
         None if offset.formats is None else sorted(offset.formats),
-        *({channel: str(at) for channel, at in own.items()} for own in (offset.starts, offset.left)),
+        {channel: str(at) for channel, at in offset.starts.items()},
+        {channel: str(at) for channel, at in offset.left.items()},
+        offset.backlog_end,
     )
-    return CHANNEL_OFFSET.marked(msgspec.to_builtins(made, str_keys=True))
+    stored = CHANNEL_OFFSET if offset.backlog_end else replace(CHANNEL_OFFSET, version=1)
+    return stored.marked(msgspec.to_builtins(made, str_keys=True))
 
 
 def json_to_offset(said: Mapping[str, Any], space: str) -> LogOffset:
@@ -92,7 +101,7 @@ def json_to_offset(said: Mapping[str, Any], space: str) -> LogOffset:
         )
         channels = None if made.channels is None else frozenset(made.channels)
         formats = None if made.formats is None else frozenset(made.formats)
-        offset = LogOffset(Position.parse(made.position), starts, channels, left, formats)
+        offset = LogOffset(Position.parse(made.position), starts, channels, left, formats, made.backlog_end)
     if made.space != space:
         raise PbioError(
             "PBIO_BAD_OFFSET",

@@ -58,6 +58,7 @@ class SubscriptionOptions:
         strict: that of its space.
         left_at: where the name left off with other code, if it is new with this code or with none;
             it starts no later.
+        has_modulator: whether it has given the code of its channel, so that a start may lie in the parent.
     """
 
     start: Start
@@ -74,6 +75,7 @@ class SubscriptionOptions:
     on_error: OnError | None = None
     left_at: Position | None = None
     arrays: Literal["list", "numpy"] = "list"
+    has_modulator: bool = False
 
     @property
     def loss_policy(self) -> LossPolicy:

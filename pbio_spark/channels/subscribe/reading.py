@@ -75,6 +75,7 @@ class EventRange:
         shift: of the group in the file, in bytes, after compaction.
         first, stop: the ordinals of the first of the events, and of the one after the last.
         extent: the part of the group in which they are; None for all of it.
+        source: the stored group of the parent, if the reader has yet to run its modulator on that.
     """
 
     group: Group
@@ -85,6 +86,11 @@ class EventRange:
     first: int
     stop: int
     extent: Extent | None = None
+    source: Group | None = None
+
+    def as_stored(self) -> EventRange:
+        """The events that the file has for these."""
+        return self if self.source is None else replace(self, group=self.source, source=None)
 
     @property
     def place(self) -> Extent:

@@ -98,7 +98,7 @@ class ChannelFollower(Follower):
                     hint=OF_ANOTHER_QUERY,
                 )
             code_type = KeptTypes.of(stored).find_code_type() if stored and self._options.modulator else None
-            log = ChannelLog(self._root, self._options, self._versions, reader, code_type)
+            log = ChannelLog(self._root, self._options, self._versions, reader, code_type, stored)
             name = self._options.subscriber
             try:
                 kept = read_types(log, without_code(log, stored) if stored else {}, self._request)
@@ -189,10 +189,13 @@ class ChannelFollower(Follower):
 
     def initial_offset(self) -> Offset:
         log, _, subscriber = self._open()
-        first = log.first("latest", is_stream=True)
-        log.check_start()
-        is_new = log.eager is not None and log.eager.is_new
-        return self._to_json(first if is_new or subscriber is None else subscriber.start(first))
+        try:
+            first = log.first("latest", is_stream=True)
+        except BaseException:
+            if log.eager is not None:
+                log.eager.withdraw()
+            raise
+        return self._to_json(first if log.eager is not None or subscriber is None else subscriber.start(first))
 
     def stop_growing(self) -> None:
         self._is_bounded = True
@@ -245,6 +248,8 @@ class ChannelFollower(Follower):
             planner = self._start_planning(log, kept)
             self._opened = log, planner, subscriber
         first, last = (json_to_offset(stored, log.space.id) for stored in (start, end))
+        if log.eager is not None:
+            last = last.at(log.eager.carry_over(last))
         if end != self._made:
             self._compare_meanings(end)
             self._admit(self._resumed(start), last)

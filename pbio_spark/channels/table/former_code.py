@@ -11,6 +11,7 @@ import msgspec
 from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import LogOffset, Position, json_to_offset, offset_to_json
+from pbio_spark.channels.subscribe.streams.eager_stream import find_modulated
 from pbio_spark.channels.table.kept_types import KeptTypes
 from pbio_spark.channels.table.log import ChannelLog
 from pbio_spark.tables.base import Offset
@@ -28,9 +29,9 @@ def without_code[T: Mapping[str, Any]](log: ChannelLog, stored: T, batch_start: 
     if log.eager is not None or offset.channels is None or len(offset.channels) != 1:
         return stored
     (channel,) = offset.channels
-    if (parent := _find_parent(log, channel)) is None:
+    if channel in log.infos or (parent := find_modulated(log.space.history, channel)) is None or parent not in log.ids:
         return stored
-    start = Position(offset.start(channel).version)
+    start = offset.position if offset.backlog_end else Position(offset.start(channel).version)
     if start != offset.start(channel):
         unread = start if batch_start is None else json_to_offset(batch_start, log.space.id).position
         hint = Remedies(
@@ -45,13 +46,3 @@ def without_code[T: Mapping[str, Any]](log: ChannelLog, stored: T, batch_start: 
     kept = msgspec.structs.replace(kept, channel_types={str(parent): version} if version else None, code_type=None)
     moved = replace(LogOffset.of({parent: start}, start), formats=offset.formats)
     return offset_to_json(moved, log.space.id) | dict(msgspec.to_builtins(kept))
-
-
-def _find_parent(log: ChannelLog, channel: int) -> int | None:
-    """Return the channel that is read now, if a modulator has derived this one from it. That may have been dropped."""
-    if channel in log.infos:
-        return None
-    history = log.space.history
-    known = history.channel(channel) or getattr(history.entry(channel), "change", None)
-    code = getattr(known, "derivation", None)
-    return code.parent if code is not None and code.is_temporary and code.parent in log.ids else None

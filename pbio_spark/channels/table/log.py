@@ -7,7 +7,7 @@ from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property, partial
-from typing import Literal
+from typing import Any, Literal
 
 from ecode.support.remedies import Remedy
 from ecode.support.suggest import did_you_mean
@@ -17,17 +17,18 @@ from pbio_spark.channels import (
     ChannelInfo,
     ChannelSpace,
     EagerStream,
-    LogFollower,
     LogOffset,
     Modulator,
     Position,
     channel_format,
     find_redefined,
+    json_to_offset,
     reinstate,
 )
 from pbio_spark.channels.presence.missed import LossPolicy
 from pbio_spark.channels.presence.returning import find_last_position
-from pbio_spark.channels.subscribe.early_start import check_start
+from pbio_spark.channels.subscribe.streams.catch_up_follower import CatchUpFollower
+from pbio_spark.channels.subscribe.streams.eager_stream import OF_BATCHES, EagerReader
 from pbio_spark.channels.table.backlog import StreamLag
 from pbio_spark.channels.versions import find_version
 from pbio_spark.engine.reading.request import resolve_strictness
@@ -42,7 +43,7 @@ SHOWN = 10
 """The most names of channels that an error lists."""
 
 
-class ChannelLog(LogFollower):
+class ChannelLog(CatchUpFollower):
     """The log of a space, for the channels that options name.
 
     Attributes:
@@ -59,21 +60,22 @@ class ChannelLog(LogFollower):
         types: Mapping[int, str],
         reader: str | None = None,
         code_type: str | None = None,
+        checkpoint: Mapping[str, Any] | None = None,
     ) -> None:
         """
         Args:
             types: by the ID of a channel, the version of its type from which the query has its columns.
             reader: the name under which sources know this reader; None for a new one.
             code_type: the ID of the version that the code of `modulator` has seen before a restart.
+            checkpoint: the offset at which a stream restarts.
         """
         self.space = ChannelSpace.open(root, strict=resolve_strictness(options.strict) is True)
-        self.eager: EagerStream | None = None
         self._options = options
         state = self.space.history.snapshot()
         infos = [info.as_of(types.get(info.id)) for info in choose_channels(state.channels, options, root)]
         self._left_at = self._reinstate(infos)
         if options.modulator is not None:
-            (parent,), name, fail = infos, options.subscriber or reader, options.fail_on_data_loss
+            (parent,), fail = infos, options.fail_on_data_loss
             formats = self.space.formats
             version = _find_reader_version(parent, options, formats)
             # Kept code may see a later version than its reader gets, but not an earlier one than it has moved on to.
@@ -81,7 +83,10 @@ class ChannelLog(LogFollower):
             if code_type in parent.lineage and find_redefined(parent.as_of(version), code_type, formats):
                 version = code_type
             modulator = options_to_modulator(options)
-            self.eager = EagerStream(self.space, parent.as_of(version), modulator, name, fail_on_loss=fail, named=named)
+            start = self._find_start("earliest" if reader == OF_BATCHES else "latest")
+            offset = None if checkpoint is None else json_to_offset(checkpoint, self.space.id)
+            who = EagerReader(options.subscriber or reader, start, self._left_at, offset)
+            self.eager = EagerStream(self.space, parent.as_of(version), modulator, who, fail_on_loss=fail, named=named)
             infos = [self.eager.info]
         where = self.space.folder, self.space.history, infos
         pattern, known = options.channel_pattern, state.version if self.eager is None else self.eager.info.id
@@ -89,44 +94,37 @@ class ChannelLog(LogFollower):
             *where, pattern=pattern, fail_on_loss=options.fail_on_data_loss, known=known, strict=options.strict
         )
         self._follow_again = partial(
-            LogFollower, *where, pattern=pattern, fail_on_loss=False, known=known, strict="silent"
+            CatchUpFollower, *where, pattern=pattern, fail_on_loss=False, known=known, strict="silent"
         )
 
     def _reinstate(self, infos: Sequence[ChannelInfo]) -> Position | None:
-        """Bring back an expired subscriber. Return how far its name has read a single channel, with any code.
-
-        With a modulator, only expired code needs that: `EagerStream` finds the positions of other code.
-        """
+        """Bring back an expired subscriber. Return how far its name has read a single channel, with any code."""
         folder, history, options = self.space.folder, self.space.history, self._options
         if options.subscriber is None:
             return None
         policy = LossPolicy(options.strict, options.fail_on_data_loss)
         expired = reinstate(folder, history, {info.id for info in infos}, options.subscriber, policy)
-        if len(infos) != 1 or (options.modulator is not None and not expired):
+        if len(infos) != 1:
             return None
         return find_last_position(folder, history, infos[0].id, options.subscriber, expired)
 
     @cached_property
     def backlog(self) -> StreamLag:
-        return StreamLag(self._follow_again())
+        follower = self._follow_again()
+        follower.eager = self.eager
+        return StreamLag(follower)
 
     def first(self, default: Literal["earliest", "latest"], *, is_stream: bool = False) -> LogOffset:
-        """Where reading begins, by the options."""
-        first = (self.start_following if is_stream else self.start)(self._find_start(default))
-        if is_stream and self.eager is None and self._left_at is not None and self._left_at < first.position:
-            return self.start(self._left_at)  # The name has had a modulator.
+        """Where reading begins, by the options, or by the name of a stream that has or has had a modulator."""
+        start = self._find_start(default)
+        first = (self.start_following if is_stream else self.start)(start)
+        if self.eager is not None:
+            if (resumed := self.eager.resume_name()) is not None:
+                return resumed
+            return first if start == "latest" else self.eager.begin(start)
+        if is_stream and self._left_at is not None and self._left_at < first.position:
+            return self.start(self._left_at)
         return first
-
-    def check_start(self) -> None:
-        """Report a new stream whose modulator does not get the stored events that it asks for."""
-        options, eager = self._options, self.eager
-        if eager is None or eager.resumes:
-            return
-        if self._left_at is not None:
-            eager.report_expired(self._left_at)
-        else:
-            modulator, start = options_to_modulator(options), self._find_start("latest")
-            check_start(self.space.folder, self.space.history, eager.info, eager.name, modulator, start, options.strict)
 
     def _find_start(self, default: Literal["earliest", "latest"]) -> Literal["earliest", "latest"] | Position | int:
         if self._options.starting_timestamp is not None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
@@ -29,8 +28,6 @@ from pbio_spark.tables.query.request import options_to_request
 from pbio_spark.tables.query.schema import infer_schema, tag_columns, with_special_columns
 from pbio_spark.tables.stored_schema.tracker import SchemaTracker, refuse_given_columns, stream_hints
 from pbio_spark.tables.task_sizes import gains_by_threads
-
-_log = logging.getLogger("pbio_spark.source")
 
 
 class ChannelTable:
@@ -107,18 +104,16 @@ class ChannelTable:
         request = self._request(schema, is_projection, pushdown)
         request = replace(request, reader_types=self._types.with_fixed(self._types.inferred))  # `latest` may have moved
         log = ChannelLog(root, options, self._versions, OF_BATCHES)
-        is_new_code = log.eager is not None and log.eager.is_new
         try:
             end = log.end if snapshot is None else snapshot
             planner = ChannelTasks(log, options, request)
             tasks = planner.partitions(self._find_events(log, end), parallelism=parallelism)
             self._check_numbers(log, request.type_names)
-        except BaseException:
-            if log.eager is not None and is_new_code:
+        except BaseException as error:
+            # Code that cannot run on stored events stays, so that the next batch can start where it began.
+            if log.eager is not None and log.eager.is_new and getattr(error, "code", "") != "PBIO_EVENTS_GONE":
                 log.eager.leave()
             raise
-        if is_new_code:
-            _log.warning("%s: sources run this code for %r from now on, so it has no events yet", root, options.channel)
         read = partial(read_events, root, planner.plans, fail_on_loss=options.fail_on_data_loss)
         size = sum(task.bytes for task in tasks)
         uses_threads = gains_by_threads(size, sum(len(task.ranges) for task in tasks))
@@ -151,9 +146,11 @@ class ChannelTable:
         """The events between `startingOffsets` and `endingOffsets`. Raises PBIO_BAD_OPTION if they are exchanged."""
         starting, ending = self._options.starting_offsets, self._options.ending_offsets
         first, end = log.first("earliest"), latest if isinstance(ending, str) else Position(*ending)
-        if isinstance(starting, tuple) and not isinstance(ending, str) and end < first.position:
-            reason = f"endingOffsets {end} comes before startingOffsets {first.position}"
+        if isinstance(starting, tuple) and not isinstance(ending, str) and end < Position(*starting):
+            reason = f"endingOffsets {end} comes before startingOffsets {Position(*starting)}"
             raise PbioError("PBIO_BAD_OPTION", reason, hint="exchange the two")
+        if log.eager is not None:
+            log.eager.check_end(end)
         return list(log.pieces(first, end))
 
 

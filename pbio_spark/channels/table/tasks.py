@@ -23,6 +23,7 @@ from pbio_spark.channels import (
     neighbours,
     stored_format,
 )
+from pbio_spark.channels.subscribe.catch_up import CatchUp
 from pbio_spark.channels.table.columns import ChannelColumns, ColumnConflict
 from pbio_spark.channels.table.log import ChannelLog, space_to_catalogue
 from pbio_spark.engine.columns import BlockFilter
@@ -63,15 +64,28 @@ class ChannelTask:
     Attributes:
         ranges: of data files, in the order of the log, each with the ID of its channel's type, which selects the plan.
         counted: more events, of which the query needs only the number.
+        catch_up: runs the reader's modulator on the ranges that are of its parent, which are not yet `FileRange`s.
     """
 
-    ranges: tuple[tuple[str, FileRange], ...] = ()
+    ranges: tuple[tuple[str, FileRange | EventRange], ...] = ()
     counted: int = 0
+    catch_up: CatchUp | None = None
 
     @property
     def bytes(self) -> int:
         """The size of the events, by which Spark weighs joins."""
-        return self.counted + sum(int((part.runs["end"] - part.runs["start"]).sum()) for _, part in self.ranges)
+        return self.counted + sum(
+            part.bytes if isinstance(part, EventRange) else int((part.runs["end"] - part.runs["start"]).sum())
+            for _, part in self.ranges
+        )
+
+    def read(self, files: DataFiles, plans: Mapping[str, ReadPlan]) -> Iterator[pa.RecordBatch]:
+        for type_id, part in self.ranges:
+            if isinstance(part, FileRange):
+                yield from files.read(plans[type_id], part)
+            else:
+                assert self.catch_up is not None
+                yield from self.catch_up.read(files, plans[type_id], part)
 
 
 class ChannelTasks:
@@ -138,7 +152,16 @@ class ChannelTasks:
         most = self._options.max_partition_bytes or default
         cost = LOCAL_OPEN_COST if self._log.space.folder.is_local else OPEN_COST
         packed = _share(events, most) if request.is_stream else pack(events, most, cost)
-        return [ChannelTask(tuple(self._file_ranges(part))) for part in packed]
+        return [ChannelTask(tuple(self._file_ranges(part)), catch_up=self._compile_code(part)) for part in packed]
+
+    def _compile_code(self, ranges: Sequence[EventRange]) -> CatchUp | None:
+        """The modulator, compiled for those ranges on which no source has run it; None if there are none."""
+        formats = {piece.source.format for piece in ranges if piece.source is not None}
+        if not formats or self._log.eager is None or (catch_up := self._log.eager.catch_up) is None:
+            return None
+        for format_id in sorted(formats):
+            catch_up.compile(format_id)
+        return catch_up
 
     def _announce(self, format_ids: Iterable[str], known: frozenset[str] | None) -> None:
         """Apply `onNewFormat` to the formats that a stream has not seen."""
@@ -230,17 +253,20 @@ class ChannelTasks:
         """Whether each event of a range is a row, which needs nothing else of it."""
         plan = self._plan_of(piece)
         converter = plan.converters[bytes.fromhex(piece.group.format)]
-        if plan.needs_records or isinstance(converter, Rejection):
+        if piece.source is not None or plan.needs_records or isinstance(converter, Rejection):
             return False
         return plan.selection.has(converter.format) and plan.selection.only_name in (None, converter.format.name)
 
     def _block_filter(self, piece: EventRange) -> BlockFilter | None:
         """What the filter certainly refuses among events of a range's format."""
+        if piece.source is not None:
+            return None
         return plan_to_block_filter(self._plan_of(piece), stored_format(piece.group.format, self._log.space.formats))
 
-    def _file_ranges(self, ranges: Sequence[EventRange]) -> Iterator[tuple[str, FileRange]]:
+    def _file_ranges(self, ranges: Sequence[EventRange]) -> Iterator[tuple[str, FileRange | EventRange]]:
         names = {info.id: info.name for info in self._log.infos.values()}
-        for type_id, run in groupby(ranges, self._type_of):
+        yield from ((self._type_of(piece), piece) for piece in ranges if piece.source is not None)  # they come first
+        for type_id, run in groupby((piece for piece in ranges if piece.source is None), self._type_of):
             for together in neighbours(run, NEAR):
                 yield type_id, FileRange.of(together, names)
 
@@ -288,7 +314,7 @@ def read_events(
     began, rows = time.monotonic(), 0
     COUNTERS["bytesRead"] += task.bytes - task.counted
     files = DataFiles(root, fail_on_loss=fail_on_loss)
-    decoded = (batch for type_id, file_range in task.ranges for batch in files.read(plans[type_id], file_range))
+    decoded = task.read(files, plans)
     first = next(iter(plans.values()))
     for batch in chain(gather(decoded, first.limits), first.counted(task.counted)):
         rows += batch.num_rows

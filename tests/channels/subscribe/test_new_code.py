@@ -215,7 +215,7 @@ def test_traps_in_the_backlog_are_counted(loads, caplog):
     page(loads)
     loads.submit(rows(0, 2, 0))
     assert page(loads, Modulator(filter="{ return 4 / (int) input.load; }"), fail_on_loss=False) == [2]
-    assert "'pager' misses 2 events" in caplog.text
+    assert "misses 2 events" in caplog.text
 
 
 def test_a_bad_event_in_the_backlog_comes_after_those_before_it(loads):
@@ -240,11 +240,12 @@ def test_an_expired_subscriber_catches_up_with_its_old_code(loads, monkeypatch):
     assert page(loads, HIGH) == [11]
 
 
-def test_a_stream_with_new_code_is_told_what_it_misses(loads, caplog):
+def test_a_stream_with_new_code_begins_where_its_name_left_off(loads):
+    loads.submit(rows(99))
     page(loads)
     loads.submit(rows(1, 11))
-    Query(loads.space, channel=loads.name, modulator=HIGH.filter, subscriber="pager", failOnDataLoss=False)
-    assert "'pager' misses 2 events" in caplog.text
+    query = Query(loads.space, channel=loads.name, modulator=HIGH.filter, subscriber="pager")
+    assert query.batches() == [rows(11)]
 
 
 @pytest.mark.more

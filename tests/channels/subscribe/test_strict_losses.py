@@ -75,10 +75,10 @@ def test_an_expired_subscriber_stops_if_its_events_are_gone(clock, loads, before
     assert page(loads, after, fail_on_loss=False) == []
 
 
-def test_a_stream_with_new_code_stops_if_its_name_has_a_backlog(loads):
+def test_a_stream_with_new_state_stops_if_its_name_has_a_backlog(loads):
     page(loads)
     loads.submit(rows(11))
-    options = {"channel": "loads", "subscriber": "pager", "modulator": f'{{"filter": "{HIGH.filter}"}}'}
+    options = {"channel": "loads", "subscriber": "pager", "modulator": "{ static int n = 0; return ++n; }"}
     assert_stops_twice(lambda: Query(loads.space, **options).batches())
     query = Query(loads.space, failOnDataLoss=False, **options)
     loads.submit(rows(12))

@@ -9,6 +9,7 @@ import re
 import subprocess
 import sys
 import time
+from functools import partial
 from typing import Any
 
 import pytest
@@ -113,23 +114,24 @@ def test_the_code_goes_though_spark_closes_the_socket_before_its_signal(space: C
     assert derived(space) == []
 
 
-def test_a_query_that_was_stopped_does_not_pass_over_events_in_silence(
+def test_a_query_with_state_that_was_stopped_does_not_pass_over_events_in_silence(
     space: ChannelSpace, stocks: Channel, caplog: pytest.LogCaptureFixture
 ) -> None:
-    query = of(space)
+    counting = partial(of, modulator="{ static int n = 0; return ++n && input.price > param.least; }")
+    query = counting(space)
     submit(stocks, 3)
     assert prices(query) == [3]
     query.planner.stop()
-    again = of(space, query.offset)
+    again = counting(space, query.offset)
     assert again.batches() == []  # nothing was published meanwhile
     submit(stocks, 4)
     assert prices(again) == [4]
     again.planner.stop()
     submit(stocks, 5)
     with pytest.raises(PbioError, match="option subscriber") as caught:
-        of(space, again.offset).batches()
+        counting(space, again.offset).batches()
     assert caught.value.code == "PBIO_EVENTS_GONE"
-    ignoring = of(space, again.offset, failOnDataLoss=False)
+    ignoring = counting(space, again.offset, failOnDataLoss=False)
     with caplog.at_level(logging.WARNING):
         assert ignoring.batches() == ignoring.batches() == []
     assert len([one for one in caplog.records if "no source ran this code" in one.getMessage()]) == 1
@@ -137,13 +139,12 @@ def test_a_query_that_was_stopped_does_not_pass_over_events_in_silence(
     assert prices(ignoring) == [6]
 
 
-def test_other_code_on_an_old_checkpoint_is_said(space: ChannelSpace, stocks: Channel) -> None:
+def test_other_code_goes_on_from_an_old_checkpoint(space: ChannelSpace, stocks: Channel) -> None:
     query = of(space, subscriber="desk")
     submit(stocks, 3)
     assert prices(query) == [3]
-    submit(stocks, 4)
-    with pytest.raises(PbioError, match="PBIO_EVENTS_GONE"):
-        of(space, query.offset, subscriber="desk", parameters='{"least": 0.0}').batches()
+    submit(stocks, 1, 4)
+    assert prices(of(space, query.offset, subscriber="desk", parameters='{"least": 0.0}')) == [1, 4]
     assert prices(of(space, query.offset, subscriber="desk")) == [4]
 
 
@@ -211,10 +212,8 @@ def test_a_name_whose_code_has_expired_skips_no_event(space, stocks, monkeypatch
         monkeypatch.setattr(time, "time_ns", lambda later=later: later)
         space.vacuum(grace=0, linger=0)
     submit(stocks, 4)
-    for _ in range(2):
-        with pytest.raises(PbioError, match="PBIO_EVENTS_GONE"):
-            of(space, subscriber="desk")
-    assert prices(Query(space, **AS_FILTER, subscriber="desk")) == [4]
+    of(space, subscriber="desk")
+    assert prices(of(space, subscriber="desk")) == [4]
 
 
 @pytest.mark.parametrize("is_idle_first", [False, True])
@@ -266,17 +265,12 @@ def test_a_new_name_reads_a_shared_channel_from_now_on(space: ChannelSpace, stoc
     assert len(derived(space)) == 1
 
 
-def test_a_batch_reads_what_came_since_the_first_one(
-    space: ChannelSpace, stocks: Channel, caplog: pytest.LogCaptureFixture
-) -> None:
-    submit(stocks, 3)
-    with caplog.at_level(logging.WARNING):
-        assert load(space.root, channel="stocks", modulator=json.dumps(TWICE)) == []
-        submit(stocks, 4, 5, 6)
-        before = space.history.catch_up().version
-        assert load(space.root, channel="stocks", modulator=json.dumps(TWICE)) == [{"twice": 8.0}, {"twice": 12.0}]
-        assert space.history.catch_up().version == before  # to read it again writes nothing
-    assert len([one for one in caplog.records if "from now on" in one.getMessage()]) == 1
+def test_a_batch_with_state_reads_what_came_since_the_first_one(space: ChannelSpace, stocks: Channel) -> None:
+    assert load(space.root, channel="stocks", modulator=json.dumps(TWICE)) == []
+    submit(stocks, 4, 5, 6)
+    before = space.history.catch_up().version
+    assert load(space.root, channel="stocks", modulator=json.dumps(TWICE)) == [{"twice": 8.0}, {"twice": 12.0}]
+    assert space.history.catch_up().version == before  # to read it again writes nothing
     assert len(derived(space)) == 1
 
 

@@ -6,19 +6,21 @@ import logging
 import time
 from dataclasses import replace
 from datetime import timedelta
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal, NamedTuple
 
 from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.derive.modulator import Modulator
-from pbio_spark.channels.log.history import has_events
+from pbio_spark.channels.log.history import CommitHistory, has_events
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.missed import LossPolicy
-from pbio_spark.channels.presence.returning import IN_SPARK, find_last_position, report_missed
+from pbio_spark.channels.presence.starts import EarlyStart, is_foreign
 from pbio_spark.channels.presence.subscribers import ANONYMOUS, EXPIRE_AFTER
 from pbio_spark.channels.presence.watch import release
+from pbio_spark.channels.subscribe.backlog_start import Entry, StoredEvents
+from pbio_spark.channels.subscribe.catch_up import CatchUp
 from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.refusals import CodeRefusals
 
@@ -41,6 +43,22 @@ ASK_EVERY = 2.0
 """How often, in seconds, a stream checks whether sources refuse its code."""
 
 
+class EagerReader(NamedTuple):
+    """Who gives the code.
+
+    Attributes:
+        name: of a reader that returns, or has a name of its own; None for a new reader without a name.
+        start: where it begins if neither its name nor a checkpoint has a position.
+        left_at: where its name has left off with other code, or with none.
+        checkpoint: the offset at which it restarts.
+    """
+
+    name: str | None
+    start: EarlyStart | Literal["latest"]
+    left_at: Position | None = None
+    checkpoint: LogOffset | None = None
+
+
 class EagerStream:
     """A channel that sources derive for one reader, or for several that want the same.
 
@@ -49,7 +67,7 @@ class EagerStream:
         name: the reader's own, or a generated name that marks it as present.
         is_new: whether this name is new to the code.
         code_type: the ID of the version of the parent that the code sees.
-        resumes: whether it has read the parent before, with this code or other.
+        catch_up: runs the code on the parent's events, once the reader has got an offset among these.
     """
 
     def __init__(
@@ -57,51 +75,35 @@ class EagerStream:
         space: ChannelSpace,
         parent: ChannelInfo,
         modulator: Modulator,
-        name: str | None = None,
+        reader: EagerReader,
         *,
         fail_on_loss: bool = True,
         named: str | None = None,
     ) -> None:
         """
         Args:
-            name: of a reader that returns, or has a name of its own; None for a new reader without a name.
-            fail_on_loss: whether events that no source has derived are an error, or are skipped with a warning.
+            fail_on_loss: whether events that the code cannot get are an error, or are skipped with a warning.
             named: the ID of the version of the parent with which kept code must agree.
 
         Raises what `ChannelSpace.attach` raises.
         """
-        self._space = space
+        self._space, self._reader = space, reader
         self._parent = parent.check_durable()
         self._fail_on_loss = fail_on_loss
+        self._backlog = StoredEvents(space, LossPolicy(space.strict, fail_on_loss), _spell_start)
+        self.catch_up: CatchUp | None = None
         self._resumed: tuple[LogOffset, LogOffset] | None = None
         self._looked = time.monotonic()
         self._asked = time.monotonic()
         self._refusals = CodeRefusals(parent.name)
+        name, start = reader.name, reader.left_at or reader.start
+        if reader.checkpoint is not None:
+            start = self._find_in_parent(reader.checkpoint) or "latest"
         self._expire_after = QUERY_PRESENCE if name is None or name.startswith(ANONYMOUS) else EXPIRE_AFTER
-        last = None
-        if name is not None and not name.startswith(ANONYMOUS):
-            last = find_last_position(space.folder, space.history, parent.id, name)
-        self.info, self.name, self.is_new = space.attach(parent, modulator, name, self._expire_after, named=named)
+        self.info, self.name, self.is_new = space.attach(
+            parent, modulator, name, self._expire_after, start=start, named=named
+        )
         self.code_type = self.info.input or parent.format
-        self.resumes = not self.is_new or last is not None
-        if self.is_new and last is not None:
-            self._report_missed(last)
-
-    def report_expired(self, left_at: Position) -> None:
-        """Report the events since the position of code that has expired, for a stream that has no checkpoint."""
-        try:
-            self._report_missed(left_at)
-        except PbioError:  # The next attempt must find that position too.
-            subscribers.acknowledge(self._space.folder, self._parent.id, self.name, left_at)
-            raise
-
-    def _report_missed(self, start: Position) -> None:
-        policy = LossPolicy(self._space.strict, self._fail_on_loss)
-        try:
-            report_missed(self._space.history, self._parent, self.name, start, self.info.id, IN_SPARK, policy)
-        except PbioError:
-            self._detach()  # Otherwise the next attempt would resume after these events.
-            raise
 
     @property
     def parent_id(self) -> int:
@@ -112,33 +114,95 @@ class EagerStream:
         """Whether the code is removed with the reader."""
         return self.name.startswith(ANONYMOUS)
 
+    def begin(self, start: EarlyStart) -> LogOffset:
+        """The offset of a start. Raises PBIO_EVENTS_GONE and PBIO_BAD_OFFSET, as `StoredEvents` does."""
+        position = self._backlog.find(self.info, start)
+        return self._to_offset(self._backlog.enter(self.info, position, stays=self.name == OF_BATCHES))
+
+    def check_end(self, end: Position) -> None:
+        """Raise PBIO_BAD_OFFSET if a position divides other events than the reader's."""
+        replace(self._backlog, spell=lambda end: Remedy("{endingOffsets}={}", end)).find(self.info, end, is_end=True)
+
+    def resume_name(self) -> LogOffset | None:
+        """Where the reader's name has left off, with any code; None if it is new. Reports what it cannot get."""
+        if self.is_anonymous or (self.is_new and self._reader.left_at is None):
+            return None
+        known = subscribers.read(self._space.folder, self.info.id, self.name)
+        return None if known is None else self._to_offset(self._backlog.resume(self.info, self.name, known.position))
+
+    def _to_offset(self, entry: Entry, formats: frozenset[str] | None = None) -> LogOffset:
+        position, catch_up = entry
+        self.catch_up = self.catch_up or catch_up
+        end = 0 if catch_up is None else catch_up.stop
+        return LogOffset(position, channels=frozenset([self.info.id]), formats=formats, backlog_end=end)
+
     def resumed(self, offset: LogOffset) -> LogOffset:
         """A stored offset, for the channel as it is now.
 
-        Raises PBIO_EVENTS_GONE if sources have since published without the code, or with other code.
+        Raises PBIO_EVENTS_GONE if sources have since published without the code, and the reader cannot make up for it.
         """
-        if offset.channels is None or self.info.id in offset.channels:
+        is_own = offset.channels is None or self.info.id in offset.channels
+        if is_own and (not offset.backlog_end or self.catch_up is not None):
             return offset
         if self._resumed is None or self._resumed[0] != offset:
-            self._resumed = offset, self._restarted(offset)
+            start = offset.position if is_own else self.carry_over(offset)
+            entry = self._backlog.resume(self.info, self.name, start)
+            self._resumed = offset, self._to_offset(entry, offset.formats)
         return self._resumed[1]
 
-    def _restarted(self, offset: LogOffset) -> LogOffset:
-        """Where a reader starts on this channel that has read another one so far."""
-        if has_events(self._space.history, self._parent.id, Position(offset.position.version), self.info.id):
-            reason = (
-                f"events of {self._parent.name!r} from {offset.position} on were published while no source ran this "
-                "code: the stream was stopped, or had other code or parameters"
+    def carry_over(self, offset: LogOffset) -> Position:
+        """The position here of an offset, which may be one of another channel. Raises what `resumed` raises."""
+        if offset.channels is None or self.info.id in offset.channels:
+            return offset.position
+        history, version = self._space.history, offset.position.version
+        start, is_related = self._find_in_parent(offset), bool(self._list_former(offset))
+        if (
+            start is None
+            and not is_related
+            and not has_events(history, self._parent.id, Position(version), self.info.id)
+        ):
+            return max(Position(self.info.id), offset.position)
+        if start is not None and start.version >= self.info.id:
+            start = None if is_foreign(history, start, self.info.id, {self._parent.id}) else start
+        if start is not None and self._backlog.can_catch_up(self.info, start):
+            return start
+        reason = (
+            f"events of {self._parent.name!r} from {offset.position} on were published while no source ran this "
+            "code: the stream was stopped, or had other code or parameters"
+        )
+        if start is None and is_related:
+            reason += f"; a limit had stopped it inside commit {version}, among the events of the earlier code"
+        if self._fail_on_loss:
+            hint = Remedies(
+                Remedy("under a name, with the option {subscriber}, the code stays while the stream is stopped"),
+                Remedy("{failOnDataLoss}=false continues without these events"),
             )
-            if self._fail_on_loss:
-                hint = Remedies(
-                    Remedy("under a name, with the option {subscriber}, the code stays while the stream is stopped"),
-                    Remedy("{failOnDataLoss}=false continues without these events"),
-                )
-                raise PbioError("PBIO_EVENTS_GONE", reason, file=self._space.root, hint=hint)
-            log.warning("%s: %s", self._space.root, reason, extra={"code": "PBIO_EVENTS_GONE"})
-        start = max(Position(self.info.id), offset.position)
-        return replace(LogOffset.of({self.info.id: start}, start), formats=offset.formats)
+            raise PbioError("PBIO_EVENTS_GONE", reason, file=self._space.root, hint=hint)
+        log.warning("%s: %s", self._space.root, reason, extra={"code": "PBIO_EVENTS_GONE"})
+        following = Position(version + 1)
+        if start is None and is_related and self._backlog.can_catch_up(self.info, following):
+            return following
+        return max(Position(self.info.id), offset.position)
+
+    def _list_former(self, offset: LogOffset) -> list[int]:
+        """The channels of an offset that modulators have derived from the parent."""
+        return [one for one in offset.channels or () if find_modulated(self._space.history, one) == self._parent.id]
+
+    def _find_in_parent(self, offset: LogOffset) -> Position | None:
+        """Where an offset is in the parent; None if it is of an unrelated channel, or divides a modulator's events."""
+        if self._parent.id in (offset.channels or ()):
+            return offset.start(self._parent.id)
+        for former in self._list_former(offset):
+            position = offset.start(former)
+            if offset.backlog_end:
+                return position
+            position = max(position, Position(former))
+            groups = list(self._space.history.groups_of(former, range(position.version, position.version + 1)))
+            if all(Position(version, group.file, group.ordinal) >= position for version, group in groups):
+                return Position(position.version)
+            if all(group.end_in(version) <= position for version, group in groups):
+                return Position(position.version + 1)
+        return None
 
     def stay(self) -> None:
         """Record from time to time that a reader without a name is present."""
@@ -160,6 +224,22 @@ class EagerStream:
         if self.is_anonymous:
             self._detach()
 
+    def withdraw(self) -> None:
+        """Forget a stream that has failed to start, so that its next attempt does not resume."""
+        if self.is_new and self._reader.left_at is None:
+            self._detach()
+
     def _detach(self) -> None:
         subscribers.forget(self._space.folder, self.info.id, self.name)
         release(self._space.history, self._space.folder, self.info.id)
+
+
+def find_modulated(history: CommitHistory, channel: int) -> int | None:
+    """The parent of a modulator's channel, which may have been dropped; None for any other channel."""
+    known = history.channel(channel) or getattr(history.entry(channel), "change", None)
+    code = getattr(known, "derivation", None)
+    return code.parent if code is not None and code.is_temporary else None
+
+
+def _spell_start(start: str) -> Remedy:
+    return Remedy("{startingOffsets}={}", start)

@@ -68,7 +68,11 @@ class StreamSubscriber:
         """The channels with events after their last known acknowledgement."""
         self._known = self._read()
         infos = self._log.infos
-        return {channel for channel, known in self._known.items() if infos[channel].last >= known.position.version}
+        return {
+            channel
+            for channel, known in self._known.items()
+            if infos[channel].last >= known.position.version or known.is_catching_up
+        }
 
     def _read(self) -> dict[int, Subscriber]:
         """The subscribers of this name, by channel."""

@@ -140,7 +140,7 @@ def test_two_spaces_mixed_up(space: ChannelSpace, tmp_path: Path) -> None:
         ({**offset, "position": "9.0.0"}, "after the end"),
         ({**offset, "from": {"1": "9.0.0"}}, "after the end"),
         ({**offset, "position": "9"}, "not a position"),
-        ({**offset, "version": 2}, "version 2"),
+        ({**offset, "version": 3}, "version 3"),
         ({"version": 1, "names": [], "watermark": 0, "files": {}}, "not an offset of channels"),
         (2, "not an offset of channels: it has another form"),
         ([], "not an offset of channels: it has another form"),

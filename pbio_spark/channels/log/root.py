@@ -79,12 +79,18 @@ def look(history: CommitHistory, folder: Folder, space: str) -> State:
     """The current state of a space. Raises PBIO_BAD_LOG, and PBIO_NO_SPACE if it is gone or was replaced."""
     before = history.state.version
     state = history.catch_up()
-    if state.version == before and (found := read_id(folder)) != space:
-        if found is None:
-            raise no_space_to_error(folder)
+    if state.version == before:
+        check_id(folder, space)
+    return state
+
+
+def check_id(folder: Folder, space: str) -> None:
+    """Raise PBIO_NO_SPACE if a space is gone, or was replaced."""
+    if (found := read_id(folder)) is None:
+        raise no_space_to_error(folder)
+    if found != space:
         reason, hint = "the folder is now another space", "open it again: `ChannelSpace.open(path)`"
         raise PbioError("PBIO_NO_SPACE", reason, file=folder.root, hint=hint)
-    return state
 
 
 def no_space_to_error(folder: Folder) -> PbioError:

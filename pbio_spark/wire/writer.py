@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import math
 import os
 import select
@@ -15,6 +16,7 @@ from typing import TYPE_CHECKING, BinaryIO, Self, cast
 from ecode.support.remedies import Remedies, Remedy
 from ecode.support.signals import deferring_signals
 from pbio_spark.base.errors import PathNotFoundError, PbioError
+from pbio_spark.base.forks import ProcessBound
 from pbio_spark.base.option_values import parse_flag
 from pbio_spark.formats import Format
 from pbio_spark.storage.codecs import CODECS, Codec, codec_of_frame, codec_of_name
@@ -198,6 +200,7 @@ class FileWriter:
 
         Raises PBIO_FORMAT_CONFLICT.
         """
+        self._items.check_process()
         self._items.describe(format)
 
     def flush(self) -> None:
@@ -246,7 +249,7 @@ class _Steps:
         self.is_divided = True
 
 
-class ItemWriter:
+class ItemWriter(ProcessBound):
     """Encoded items -> a file, with its formats, index and compression. As a context, it abandons the file on an error.
 
     Takes and raises what `FileWriter` does. `collect` sees each piece before it is compressed, apart from index blocks.
@@ -254,6 +257,8 @@ class ItemWriter:
 
     A signal leaves each record written with its entry in the index, or not written. It can divide only a write to a
     stuck file, and from then on each call raises PBIO_OUTCOME_UNKNOWN.
+
+    In a forked child, `check_room` and `flush` raise PBIO_DISCONNECTED, and closing does nothing.
     """
 
     def __init__(
@@ -271,7 +276,7 @@ class ItemWriter:
         self.is_indexed, self.is_upload = indexed, is_upload(file)
         self._owned, self._collect, self._has_records = owned, collect, False
         self._on_disk = file if isinstance(file, GrowingFile) else None
-        name = "" if self._on_disk is None else self._on_disk.name
+        name = self._name = "" if self._on_disk is None else self._on_disk.name
         self._steps = _Steps(PATIENCE if self._on_disk is None else None)
         self._is_closed = False
         """Whether nothing was written since it has closed its file."""
@@ -280,6 +285,8 @@ class ItemWriter:
         self._formats: dict[bytes, Format] = {}
         self._index = IndexWriter(self._file) if indexed else None
         self._summing: SummingFile | None = None
+        if not isinstance(file, io.BytesIO):  # of which a child has its own copy
+            self.bind_to_process()
         try:
             is_begun = append and self._file.seek(0, os.SEEK_END) > 0
             if is_begun:
@@ -363,18 +370,30 @@ class ItemWriter:
             with self._steps.step():
                 self.add(form, items[start:end])
 
+    def check_process(self) -> None:
+        if self.is_inherited:
+            reason, hint = (
+                "the writer belongs to the parent of this process",
+                "open a writer in each process, each with a file of its own",
+            )
+            raise PbioError("PBIO_DISCONNECTED", reason, file=self._name or None, hint=hint)
+
     def check_room(self) -> None:
+        self.check_process()
         if self._on_disk is not None:
             self._on_disk.check()
         else:
             self._steps.check()
 
     def flush(self) -> None:
+        self.check_process()
         self._steps.check()
         with self._steps.step():
             self._file.flush()
 
     def close(self) -> None:
+        if self.is_inherited:
+            return
         if self._is_closed:  # after Ctrl-C, the caller cannot know whether an earlier call has finished
             return
         with self._steps.step():
@@ -497,7 +516,7 @@ class ItemWriter:
         return codec
 
     def abandon(self) -> None:
-        if self._owned:
+        if self._owned and not self.is_inherited:
             with self._steps.step():  # it waits for writes that are under way
                 abandon(self._stored)
 

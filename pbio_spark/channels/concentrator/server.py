@@ -145,8 +145,10 @@ class Concentrator:
     def stop(self) -> None:
         """Accept no more publications, finish the current commit, and tell the other writers.
 
-        These then publish on their own.
+        These then publish on their own. In a forked child, nothing happens.
         """
+        if self.process != os.getpid():
+            return
         with self._changed:
             self._is_stopping = True
             self._occupied.leave()

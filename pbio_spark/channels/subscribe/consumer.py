@@ -9,7 +9,7 @@ from functools import partial
 from typing import Any, NamedTuple, TypeAlias
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.forks import fork_safe
+from pbio_spark.base.forks import ProcessBound, fork_safe
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
@@ -46,7 +46,7 @@ class ChannelStage(NamedTuple):
     demodulators: list[tuple[int, Demodulator | None]]
 
 
-class Consumer:
+class Consumer(ProcessBound):
     """The state of one subscription, which its feed works on.
 
     Attributes:
@@ -70,6 +70,7 @@ class Consumer:
     ) -> None:
         self.folder, self.history, self.formats, self.options = folder, history, formats, options
         self.name = name
+        self.bind_to_process()
         self.presence: str | None = None
         self.stages = [ChannelStage(info, 0, [(0, None)])]
         self._passed: list[tuple[ChannelStage, Position]] = []
@@ -213,6 +214,8 @@ class Consumer:
         return True
 
     def _leave_channel(self, channel: ChannelInfo) -> None:
+        if self.is_inherited and self.name is None:  # the code at the sources stays the parent's
+            return
         if self.presence is not None and (channel.is_temporary or not channel.is_live):
             subscribers.forget(self.folder, channel.id, self.presence)
             release(self.history, self.folder, channel.id)

@@ -277,11 +277,13 @@ class RecordWriter:
 
     def comment(self, text: str) -> None:
         """Write a comment, after the rows so far. Raises PBIO_BAD_VALUE."""
+        self._file.check_process()
         self._encode_pending()
         self._file.comment(text)
 
     def flush(self) -> None:
         """Write collected rows, and hand everything to the file system. Raises what `write` raises."""
+        self._file.check_process()
         with deferring_signals():
             self._encode_pending()
             self._file.flush()
@@ -291,6 +293,8 @@ class RecordWriter:
         self._close(has_failed=False)
 
     def _close(self, *, has_failed: bool) -> None:
+        if self._file.is_inherited:
+            return
         with deferring_signals():
             with into_what_is_there(self._path):
                 try:
@@ -305,9 +309,8 @@ class RecordWriter:
                     drop_sidecar(*locate(self._path))
 
     def __del__(self) -> None:
-        if count := len(getattr(self, "_pending", ())) + len(
-            getattr(self, "_items", ())
-        ):  # none are left after closing
+        count = len(getattr(self, "_pending", ())) + len(getattr(self, "_items", ()))  # none are left after closing
+        if count and not self._file.is_inherited:
             log.warning("%s: the writer was never closed: %d rows are lost; use `with`, or close()", self._path, count)
             with suppress(Exception):
                 self._file.close_after_error()

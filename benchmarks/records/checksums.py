@@ -21,6 +21,7 @@ from benchmarks import Row, side_by_side
 
 ROWS, COLUMNS = 1_000_000, 20
 SMALL_FILES, SMALL_ROWS = 1000, 100
+SINGLE_EVENTS = 90
 OF_SCAN, OF_WRITE = 6 / 7, 10 / 11
 """The goals: checksums add a sixth to a scan, and a tenth to a write."""
 
@@ -35,6 +36,7 @@ def rows() -> Iterator[Row]:
         yield from compare("a number and a string", texts, {}, {"all columns": {}})
         small = numbers.slice(0, SMALL_FILES * SMALL_ROWS)
         yield from compare(f"{SMALL_FILES} small files", small, {"maxRecordsPerFile": SMALL_ROWS}, {"all columns": {}})
+        yield from compare_channels(numbers)
     finally:
         pa.set_cpu_count(threads)
 
@@ -59,6 +61,28 @@ def compare(what: str, table: pa.Table, options: dict[str, Any], scans: dict[str
             yield Row(
                 f"scan: {what}, {name}", "no checksums", *side_by_side(ours, theirs, 15), len(table), goal=OF_SCAN
             )
+
+
+def compare_channels(table: pa.Table) -> Iterator[Row]:
+    """The reads of a table that is one commit, and of events that have a commit each."""
+    with TemporaryDirectory() as folder:
+        space = pbio.ChannelSpace.create(folder)
+        space.create_channel("bulk", table.schema).submit(table)
+        single = space.create_channel("single", table.schema)
+        for number in range(SINGLE_EVENTS):
+            single.submit(table.slice(number, 1))
+
+        def receive(*, checksums: bool = True) -> None:
+            deque(single.subscribe(start="earliest", checksums=checksums).events(), maxlen=0)
+
+        bulk = partial(scan, folder, channel="bulk")
+        for name, read, events in (
+            ("all columns", bulk, len(table)),
+            ("one column", partial(bulk, columns=["c0"]), len(table)),
+            ("single events", receive, SINGLE_EVENTS),
+        ):
+            seconds = side_by_side(read, partial(read, checksums=False), 15)
+            yield Row(f"channel: {name}", "no checksums", *seconds, events, goal=OF_SCAN)
 
 
 def scan(path: str, **options: Any) -> None:

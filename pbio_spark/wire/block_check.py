@@ -129,7 +129,7 @@ class BlockCheck:
         while (end := self._find_open_end()) is not None and self.position < offset:
             self._source.seek(self.position)
             if not (data := self._source.read(min(_PIECE, min(end, offset) - self.position))):
-                raise mismatch_to_error(self.compared, end, self._name)
+                raise self._to_error(end)
             self._hash_next(data)
 
     def finish(self, offset: int) -> None:
@@ -137,8 +137,11 @@ class BlockCheck:
         while (end := self._find_open_end()) is not None and self.compared < offset:
             self.catch_up(end)
 
-    def _was_appended_to(self, end: int) -> bool:
-        """Whether a writer has gone on in the last index block, which lies in the open block.
+    def _to_error(self, end: int) -> PbioError:
+        return mismatch_to_error(self.compared, end, self._name)
+
+    def _is_excused(self, end: int) -> bool:
+        """Whether the open block may differ: a writer has gone on in the last index block, which lies in it.
 
         One that leaves new checksums has compared the old ones itself.
         """
@@ -159,8 +162,8 @@ class BlockCheck:
             end, expected = self._sums[number]
             if self.position < end:
                 return end
-            if self._hash.intdigest() != expected and not self._was_appended_to(end):
-                raise mismatch_to_error(self.compared, end, self._name)
+            if self._hash.intdigest() != expected and not self._is_excused(end):
+                raise self._to_error(end)
             self._hash.reset()
             self._numbers[1] += 1
         return None

@@ -141,6 +141,16 @@ class DataFile(Struct, frozen=True, array_like=True, forbid_unknown_fields=True)
     bytes: Size
 
 
+class EventFile(DataFile, frozen=True):
+    """A data file as its events were published.
+
+    Attributes:
+        sums: its checksums, if it has any. A commit stores them apart, where releases up to 1.8.0 ignore them.
+    """
+
+    sums: str = ""
+
+
 @dataclass(frozen=True, slots=True)
 class Transaction:
     """The batch of an application that a commit publishes.
@@ -231,7 +241,7 @@ class Data:
     """
 
     control: Number
-    files: tuple[DataFile, ...]
+    files: tuple[EventFile, ...]
     groups: Groups
     transaction: Transaction | None = None
     refused: tuple[tuple[Number, str], ...] = ()

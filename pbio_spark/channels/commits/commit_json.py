@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Any, TypeAlias
 
@@ -34,6 +34,7 @@ from pbio_spark.channels.commits.commit import (
     Data,
     DataFile,
     Drop,
+    EventFile,
     Evolve,
     Held,
     Made,
@@ -130,6 +131,7 @@ def _change_to_json(change: AnyChange) -> object:
 
 def _data_to_json(data: Data) -> Object:
     optional = {
+        "sums": [file.sums for file in data.files] if any(file.sums for file in data.files) else None,
         "groups": None if data.directory else groups_to_json(data.groups),
         "directory": data.directory,
         "numbers": data.numbers,
@@ -145,7 +147,8 @@ def _data_to_json(data: Data) -> Object:
         "states": None if data.states_file else states_to_json(data.states),
         "writes": [_change_to_json(write) for write in data.writes],
     }
-    return {"control": data.control, "files": data.files} | {name: said for name, said in optional.items() if said}
+    files = [(file.path, file.bytes) for file in data.files]
+    return {"control": data.control, "files": files} | {name: said for name, said in optional.items() if said}
 
 
 def _made_to_json(made: Made) -> object:
@@ -210,9 +213,11 @@ def _change(kind: str, body: Object, version: int) -> AnyChange:
             writes = typed(body.get("writes", []), list[Object], "writes")
             body["writes"] = [_change("change", write, version) for write in writes]
             data = typed(body | {"groups": _NO_GROUPS}, Data, kind)
+            sums = list_sums(data.files, None if body.get("sums") is None else typed(body["sums"], list[str], "sums"))
+            files = tuple(EventFile(file.path, file.bytes, own) for file, own in zip(data.files, sums, strict=True))
             if data.directory is not None:
-                return data
-            return replace(data, groups=json_to_groups(body.get("groups"), sizes_of(data.files), version))
+                return replace(data, files=files)
+            return replace(data, files=files, groups=json_to_groups(body.get("groups"), sizes_of(files), version))
     return typed(body, KINDS[kind], kind)
 
 
@@ -288,6 +293,13 @@ def check_paths(paths: Iterable[str]) -> None:
     for path in paths:
         if not is_data_path(path):
             bad(f"{path[:80]!r} is not the path of a data file")
+
+
+def list_sums(files: Sequence[DataFile], sums: list[str] | None) -> list[str]:
+    """The checksums of each file of a commit; empty for one of an earlier release. Raises PBIO_BAD_LOG."""
+    if sums is not None and len(sums) != len(files):
+        bad("the checksums are not those of the commit's files")
+    return sums or [""] * len(files)
 
 
 def sizes_of(files: Iterable[DataFile]) -> list[int]:

@@ -2,6 +2,7 @@
 
 prepared        `Prepared`: encoded events with their groups
 writer          these -> a data file, and back
+sums            the checksums of a file, which its commit has
 footer          `Footer`, and its bytes
 footer_builder  events being published, or an existing file -> a footer
 """

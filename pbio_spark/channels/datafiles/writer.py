@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import io
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Buffer, Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, TypeAlias
 
@@ -12,10 +12,11 @@ import pyarrow as pa
 
 from ecode.native import Kernel
 from pbio_spark.channels.commits.checked import Keep, bad
-from pbio_spark.channels.commits.commit import DataFile
+from pbio_spark.channels.commits.commit import EventFile
 from pbio_spark.channels.commits.groups import Groups
 from pbio_spark.channels.datafiles.footer_builder import placed_to_footer
 from pbio_spark.channels.datafiles.prepared import Prepared, channels_of
+from pbio_spark.channels.datafiles.sums import compare_blocks, find_blocks, sum_pieces
 from pbio_spark.channels.layout import new_data_path
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.state import State
@@ -32,7 +33,7 @@ Add: TypeAlias = "Callable[[str, Sequence[Any]], None]"
 
 def write_events(
     add: Add, events: Sequence[Prepared], derived: Sequence[Prepared], state: State, ranging: Kernel | None = None
-) -> tuple[tuple[DataFile, ...], Groups, Groups]:
+) -> tuple[tuple[EventFile, ...], Groups, Groups]:
     """Write events and those derived from them to new data files; returns these, and the groups of both in them.
 
     There is one file for each `keep` of their channels, since a file stays as long as any of its events.
@@ -61,8 +62,8 @@ def _select(events: Sequence[Prepared], channels: Sequence[int]) -> list[Prepare
 
 def _write_file(
     add: Add, events: Sequence[Prepared], derived: Sequence[Prepared], ranging: Kernel | None
-) -> tuple[DataFile, Groups, Groups]:
-    pieces: list[object] = [MAGIC]
+) -> tuple[EventFile, Groups, Groups]:
+    pieces: list[Buffer] = [MAGIC]
     size, ordinal = len(MAGIC), 0
     described = set()
     places: dict[int, tuple[int, int]] = {}
@@ -82,7 +83,8 @@ def _write_file(
     footer = placed_to_footer(written, size, ranging)
     path = new_data_path()
     add(path, [*pieces, footer])
-    return DataFile(path, size + len(footer)), _placed(events, places), _placed(derived, places)
+    file = EventFile(path, size + len(footer), sum_pieces(pieces[1:], size))
+    return file, _placed(events, places), _placed(derived, places)
 
 
 def _placed(events: Sequence[Prepared], places: Mapping[int, tuple[int, int]]) -> Groups:
@@ -99,8 +101,8 @@ def _placed(events: Sequence[Prepared], places: Mapping[int, tuple[int, int]]) -
     return made
 
 
-def read_back(folder: Folder, formats: FormatStore, files: Sequence[DataFile], groups: Groups) -> list[Prepared]:
-    """The events of some groups of data files, file by file. Raises PBIO_BAD_LOG if one has changed."""
+def read_back(folder: Folder, formats: FormatStore, files: Sequence[EventFile], groups: Groups) -> list[Prepared]:
+    """The events of some groups of data files, file by file. Raises PBIO_BAD_LOG and PBIO_CHECKSUM."""
     return [
         events
         for number in np.unique(groups.rows["file"]).tolist()
@@ -110,10 +112,11 @@ def read_back(folder: Folder, formats: FormatStore, files: Sequence[DataFile], g
     ]
 
 
-def _read_file(folder: Folder, formats: FormatStore, file: DataFile, groups: Groups) -> list[Prepared]:
+def _read_file(folder: Folder, formats: FormatStore, file: EventFile, groups: Groups) -> list[Prepared]:
     data = folder.read(file.path)
     if data is None or len(data) != file.bytes:
         bad(f"the data file {file.path} is not the one that was written")
+    compare_blocks(data, 0, find_blocks(file.sums), folder.path(file.path))
     made = []
     # Groups of one format and one submission are contiguous.
     changes = (groups.rows["start"][1:] != groups.rows["end"][:-1]) | (np.diff(groups.rows["format"]) != 0)

@@ -17,7 +17,7 @@ from msgspec import Raw, Struct
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import Time, bad
 from pbio_spark.channels.commits.commit import DataFile
-from pbio_spark.channels.commits.commit_json import check_paths, sizes_of
+from pbio_spark.channels.commits.commit_json import check_paths, list_sums, sizes_of
 from pbio_spark.channels.commits.groups import NO_NUMBER, ROW, Group, Int64s, StoredGroups, row_to_group
 from pbio_spark.channels.log.base import Remnant
 from pbio_spark.channels.log.folds import Fold
@@ -35,6 +35,7 @@ class _Made(Struct, array_like=True):
 
 class _Data(Struct):
     files: list[DataFile]
+    sums: list[str] | None = None
     groups: StoredGroups | None = None
     lost: Raw = Raw()
     doubted: Raw = Raw()
@@ -66,12 +67,14 @@ class Placed(NamedTuple):
         version: of its commit.
         published: when it was published, in microseconds since 1970 UTC.
         path: of the data file, as the commit names it.
+        sums: of that file.
     """
 
     group: Group
     version: int
     published: int
     path: str
+    sums: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,7 +86,7 @@ class FoldBlock:
         rows: the groups, in order; formats, producers and files by their numbers in the lists.
         versions, times: of the groups' commits.
         first_files: the number of the first file of each group's commit.
-        formats, producers, paths: of all commits, concatenated.
+        formats, producers, paths, sums: of all commits, concatenated.
         alone: the versions of commits that must be read one by one, ascending.
     """
 
@@ -95,6 +98,7 @@ class FoldBlock:
     formats: Sequence[str]
     producers: Sequence[str]
     paths: Sequence[str]
+    sums: Sequence[str]
     alone: Sequence[int]
 
     def walk(self, channels: Collection[int], start: int, end: int) -> Iterator[Placed | int]:
@@ -118,7 +122,8 @@ class FoldBlock:
                 yield next_alone
                 next_alone = next(alone, None)
             group = row_to_group(row, self.formats, self.producers, first_file)
-            yield Placed(group, version, published, self.paths[group.file + first_file])
+            file = group.file + first_file
+            yield Placed(group, version, published, self.paths[file], self.sums[file])
         while next_alone is not None:
             yield next_alone
             next_alone = next(alone, None)
@@ -138,6 +143,7 @@ def _block(fold: Fold | Remnant, space: str) -> FoldBlock:
     formats: list[str] = []
     producers: list[str] = []
     paths: list[str] = []
+    sums: list[str] = []
     alone: list[int] = []
     for version, text in zip(fold.versions, fold.written, strict=True):
         made = msgspec.json.decode(text, type=_Commit)
@@ -153,6 +159,7 @@ def _block(fold: Fold | Remnant, space: str) -> FoldBlock:
             listed += own
             commits += [(version, made.time, len(paths), len(formats), len(producers))] * len(own)
             paths += [file.path for file in made.data.files]
+            sums += list_sums(made.data.files, made.data.sums)
             formats += groups.formats
             producers += groups.producers
     check_paths(paths)
@@ -161,4 +168,4 @@ def _block(fold: Fold | Remnant, space: str) -> FoldBlock:
     rows["file"] += first_files
     rows["format"] += first_formats
     rows["producer"] += np.where(rows["producer"] == NO_NUMBER, 0, first_producers)
-    return FoldBlock(fold.versions, rows, versions, times, first_files, formats, producers, paths, alone)
+    return FoldBlock(fold.versions, rows, versions, times, first_files, formats, producers, paths, sums, alone)

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import times
-from pbio_spark.channels.commits.commit import Data, DataFile, Transaction
+from pbio_spark.channels.commits.commit import Data, EventFile, Transaction
 from pbio_spark.channels.commits.contents import Contents
 from pbio_spark.channels.commits.groups import Groups
 from pbio_spark.channels.datafiles.prepared import Prepared, without
@@ -73,7 +73,7 @@ class Draft:
         self.events = sum(part.groups.events for part in self._parts)
         self._ordered = Derivatives()
         """What was derived in order."""
-        self._ordered_files: list[DataFile] = []
+        self._ordered_files: list[EventFile] = []
         self._data: Data | None = None
         self._cuts: tuple[int, int] | None = None
 
@@ -156,7 +156,7 @@ class Draft:
     def _to_data(self, state: State) -> Data:
         """The commit of the data files, and of one more with the events that are derived from them in order."""
         packed, reports = self._packed, Derivatives()
-        files: list[DataFile] = []
+        files: list[EventFile] = []
         parts: list[Groups] = []
         for batch in packed:
             parts += [groups.moved(len(files), 0, 0) for groups in (batch.own, batch.derived)]

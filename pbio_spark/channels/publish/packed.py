@@ -13,7 +13,7 @@ import numpy as np
 from ecode.native import Kernel
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import times
-from pbio_spark.channels.commits.commit import DataFile
+from pbio_spark.channels.commits.commit import EventFile
 from pbio_spark.channels.commits.contents import Contents, contents_of
 from pbio_spark.channels.commits.groups import Groups
 from pbio_spark.channels.datafiles.prepared import Prepared, channels_of
@@ -44,7 +44,7 @@ class Packed:
         more_files: for the events of channels with another `keep`.
     """
 
-    file: DataFile
+    file: EventFile
     own: Groups
     derived: Groups
     reports: Derivatives
@@ -54,10 +54,10 @@ class Packed:
     contents: Contents = Contents()  # noqa: RUF009 - it never changes
     task: int | None = None
     control: int = -1
-    more_files: tuple[DataFile, ...] = ()
+    more_files: tuple[EventFile, ...] = ()
 
     @property
-    def files(self) -> tuple[DataFile, ...]:
+    def files(self) -> tuple[EventFile, ...]:
         """The files, as the groups number them."""
         return self.file, *self.more_files
 
@@ -140,7 +140,7 @@ def contents_of_all(events: Iterable[Prepared], kernel: Kernel | None = None) ->
     return sum((contents_of(one.encoded, one.groups, kernel) for one in events), Contents())
 
 
-def remove_files(folder: Folder, files: Iterable[DataFile]) -> None:
+def remove_files(folder: Folder, files: Iterable[EventFile]) -> None:
     """Remove data files that will not be published; `vacuum` removes those that stay."""
     for file in files:
         with suppress(PbioError):

@@ -17,8 +17,9 @@ import pyarrow as pa
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import PUT_BACK
 from pbio_spark.channels.commits.groups import Int64s
+from pbio_spark.channels.datafiles.sums import compare_blocks, widen
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.subscribe.reading import EventRange, FileRange, neighbours, read_stretch
+from pbio_spark.channels.subscribe.reading import EventRange, FileRange, list_blocks, neighbours, read_stretch
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.storage.pool import at_once
 from pbio_spark.wire import MAGIC
@@ -55,7 +56,7 @@ def read_together(
             for piece in part:
                 start = piece.start - part[0].start
                 events.append(part_data[start : start + piece.end - piece.start])
-                moved.append(replace(piece, path="", shift=size - piece.place.start))
+                moved.append(replace(piece, path="", shift=size - piece.place.start, sums=""))
                 size += piece.end - piece.start
         stretch = FileRange.of(moved, names)
         return [_split(batch) for batch in read_stretch(plan, stretch, io.BytesIO(b"".join(events)), "")]
@@ -64,12 +65,13 @@ def read_together(
 
 
 def _read(folder: Folder, part: Sequence[EventRange]) -> bytes:
-    start, end = part[0].start, part[-1].end
-    data = folder.read_part(part[0].path, start, end - start)
-    if len(data) != end - start:
-        where = folder.path(part[0].path)
+    span, blocks = range(part[0].start, part[-1].end), list_blocks(part)
+    whole, where = widen(span, blocks), folder.path(part[0].path)
+    data = folder.read_part(part[0].path, whole.start, len(whole))
+    if len(data) != len(whole):
         raise PbioError("PBIO_BAD_LOG", "the file ends before its events", file=where, hint=PUT_BACK)
-    return data
+    compare_blocks(data, whole.start, blocks, where)
+    return data[span.start - whole.start : span.stop - whole.start]
 
 
 def _split(batch: pa.RecordBatch) -> tuple[pa.RecordBatch, Int64s]:

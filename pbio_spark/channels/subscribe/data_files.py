@@ -18,6 +18,7 @@ import pyarrow as pa
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import PUT_BACK
 from pbio_spark.channels.commits.commit import Data
+from pbio_spark.channels.datafiles.sums import read_compared
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.log import FolderLog
@@ -39,14 +40,17 @@ class DataFiles:
     in the log. A file that should exist is PBIO_BAD_LOG in either case.
     """
 
-    def __init__(self, root: Folder | str, history: CommitHistory | None = None, *, fail_on_loss: bool) -> None:
+    def __init__(
+        self, root: Folder | str, history: CommitHistory | None = None, *, fail_on_loss: bool, checksums: bool = True
+    ) -> None:
         """
         Args:
             history: the log of the space; by default it is opened when a file is not found.
+            checksums: whether what is read is compared with them.
         """
         self._folder = Folder(root) if isinstance(root, str) else root
         self._history = history
-        self._fail_on_loss = fail_on_loss
+        self._fail_on_loss, self._checksums = fail_on_loss, checksums
 
     def read(self, plan: ReadPlan, stretch: FileRange) -> Iterator[pa.RecordBatch]:
         """The events of a stretch, as from `read_stretch`; none if they are lost and loss is allowed."""
@@ -61,14 +65,14 @@ class DataFiles:
     def read_bytes(self, stretch: FileRange) -> bytes | None:
         """The raw items of a stretch of one commit; None if they are lost and loss is allowed."""
         for part, source, name, shift in self._open(stretch):
-            start, end = int(part.runs["start"][0]) + shift, int(part.runs["end"][-1]) + shift
-            with source, translated(self._folder.path(name)):
-                source.seek(start)
-                return bytes(source.read(end - start))
+            with source, translated(path := self._folder.path(name)):
+                return read_compared(source, *part.find_span(shift), path)
         return None
 
     def _open(self, stretch: FileRange) -> Iterator[tuple[FileRange, Any, str, int]]:
         """The parts of a stretch that are not lost, each with its file, the present path, and its shift there."""
+        if not self._checksums:
+            stretch = replace(stretch, blocks=())
         try:
             source = self._folder.open(stretch.path)
         except FileNotFoundError:

@@ -451,11 +451,12 @@ class LogFollower:
                 if self.refusals is not None and channel in self.ids:
                     self.refusals.tell(entry.change.source, status, reason)
         for group in self._history.groups(entry.change, self.ids | self._gone.keys()):
-            placed = Placed(group, version, entry.time, entry.change.files[group.file].path)
+            file = entry.change.files[group.file]
+            placed = Placed(group, version, entry.time, file.path, file.sums)
             yield from self._group_to_pieces(placed, start)
 
     def _group_to_pieces(self, placed: Placed, start: LogOffset) -> Iterator[EventRange]:
-        group, version, published, path = placed
+        group, version, published, path, sums = placed
         end = group.end_in(version)
         if group.channel in self._gone:
             name, first = self._gone[group.channel], start.start(group.channel)
@@ -468,7 +469,7 @@ class LogFollower:
                 self._lose(info)
             return
         path, shift = self._history.located(version, path) or (path, 0)
-        yield EventRange(group, version, published, path, shift, group.ordinal, end.ordinal)
+        yield EventRange(group, version, published, path, shift, group.ordinal, end.ordinal, sums=sums)
 
     def resolved(self, piece: EventRange) -> EventRange | None:
         """The piece with the sequence numbers and times of its events loaded; None if lost and loss is allowed.

@@ -10,9 +10,11 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
+from ecode.support.remedies import Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.quantities import Duration
 from pbio_spark.channels.commits.commit import Create
+from pbio_spark.channels.datafiles.sums import offer_unchecked
 from pbio_spark.channels.log.history import has_events
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
@@ -63,7 +65,9 @@ class LogFeed:
         if name is not None and self._stored is None:
             self._check_former(name)
         self._footers = Footers(self._folder) if options.filter is not None and options.skip_blocks else None
-        self._files = DataFiles(self._folder, self._history, fail_on_loss=options.fail_on_loss)
+        self._files = DataFiles(
+            self._folder, self._history, fail_on_loss=options.fail_on_loss, checksums=options.checksums
+        )
         position = self._find(options.start) if self._stored is None else self._follower.checked(self._stored.position)
         if self._stored is None and options.left_at is not None:
             position = min(position, self._skip_gone(options.left_at))
@@ -395,6 +399,7 @@ class LogFeed:
                 self.position, self._given = delivery.start, (done := delivery.end)
                 yield delivery
         except PbioError as error:
+            offer_unchecked(error, Remedy("subscribing with {checksums}=False"))
             before = piece.between(done, error_to_position(error) or done)
             if before is not None and before.stop < piece.stop:
                 yield from self._deliver_piece(before, plan, type_)

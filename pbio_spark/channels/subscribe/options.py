@@ -44,6 +44,7 @@ _PARSERS = {
     "arrays": one_of("list", "numpy"),
     "fail_on_loss": boolean,
     "skip_blocks": boolean,
+    "checksums": boolean,
 }
 
 
@@ -76,6 +77,7 @@ class SubscriptionOptions:
     left_at: Position | None = None
     arrays: Literal["list", "numpy"] = "list"
     has_modulator: bool = False
+    checksums: bool = True
 
     @property
     def loss_policy(self) -> LossPolicy:
@@ -137,6 +139,7 @@ class Subscribing(TypedDict, total=False):
     fail_on_loss: bool
     expire_after: Duration
     skip_blocks: bool
+    checksums: bool
     max_wait: Duration | None
     capacity: Size | None
     on_gap: Callable[[Any], object] | None

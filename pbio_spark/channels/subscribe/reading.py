@@ -7,9 +7,11 @@ that were compacted into one file are thus read as one.
 from __future__ import annotations
 
 import os
+from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
+from operator import itemgetter
 from typing import Any, BinaryIO
 
 import numpy as np
@@ -21,10 +23,12 @@ from ecode.native.table import address_of
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import PUT_BACK
 from pbio_spark.channels.commits.groups import NO_NUMBER, NO_TIME, Group, Int64s
+from pbio_spark.channels.datafiles.sums import EventCheck, SummedBlock, find_blocks
 from pbio_spark.channels.position import Position
 from pbio_spark.engine.reading.batches import BatchMaker
+from pbio_spark.engine.reading.compared import release_compared
 from pbio_spark.engine.reading.plan import METADATA_TYPE, FilePart, ReadPlan
-from pbio_spark.engine.reading.walking.chunks import Chunk, Chunker
+from pbio_spark.engine.reading.walking.chunks import FIRST_WINDOW, Chunk, Chunker
 from pbio_spark.formats import Format
 from pbio_spark.storage.errors import translated
 
@@ -76,6 +80,7 @@ class EventRange:
         first, stop: the ordinals of the first of the events, and of the one after the last.
         extent: the part of the group in which they are; None for all of it.
         source: the stored group of the parent, if the reader has yet to run its modulator on that.
+        sums: the checksums of the file as it was committed.
     """
 
     group: Group
@@ -87,6 +92,7 @@ class EventRange:
     stop: int
     extent: Extent | None = None
     source: Group | None = None
+    sums: str = ""
 
     def as_stored(self) -> EventRange:
         """The events that the file has for these."""
@@ -139,6 +145,7 @@ class FileRange:
         channels: the names of the channels, by ID.
         producers: the names of producers.
         own: by the number of the run, groups with times and sequence numbers for each event.
+        blocks: those that have the runs and a checksum, ascending.
     """
 
     path: str
@@ -146,6 +153,7 @@ class FileRange:
     channels: Mapping[int, str]
     producers: tuple[str, ...]
     own: Mapping[int, Group] = field(default_factory=dict)
+    blocks: Sequence[SummedBlock] = ()
 
     @classmethod
     def of(cls, pieces: Sequence[EventRange], names: Mapping[int, str]) -> FileRange:
@@ -165,12 +173,34 @@ class FileRange:
             if group.sequences is not None or group.event_times is not None:
                 own[number] = group.resolved()
         channels = {piece.group.channel: names[piece.group.channel] for piece in pieces}
-        return cls(pieces[0].path, np.array(rows, _RUN), channels, tuple(producers), own)
+        return cls(pieces[0].path, np.array(rows, _RUN), channels, tuple(producers), own, list_blocks(pieces))
+
+    def find_span(self, shift: int) -> tuple[range, Sequence[SummedBlock]]:
+        """Its bytes and their blocks, in a file where it has a shift."""
+        start, end = int(self.runs["start"][0]), int(self.runs["end"][-1])
+        first = bisect_right(self.blocks, start, key=itemgetter(1))
+        blocks = self.blocks[first : bisect_left(self.blocks, end, key=itemgetter(0))]
+        if shift:
+            blocks = [(begin + shift, finish + shift, expected) for begin, finish, expected in blocks]
+        return range(start + shift, end + shift), blocks
 
     @property
     def version(self) -> int:
         """The version of the first commit that it has events of."""
         return int(self.runs["version"][0])
+
+
+def list_blocks(pieces: Iterable[EventRange]) -> list[SummedBlock]:
+    """The blocks that have some ascending pieces of one file. Raises PBIO_BAD_LOG."""
+    blocks, covered = list[SummedBlock](), 0
+    for piece in pieces:
+        place, shift = piece.extent or piece.group, piece.shift
+        if piece.sums and place.end + shift > covered:
+            for block in find_blocks(piece.sums, shift, place.start + shift, place.end + shift):
+                if block[0] >= covered:
+                    blocks.append(block)
+                    covered = block[1]
+    return blocks
 
 
 def read_stretch(
@@ -182,10 +212,11 @@ def read_stretch(
         source, name: the open file, and its path for messages.
         shift: of the stretch in the file, in bytes.
 
-    Raises what `read_batches` raises, and PBIO_BAD_LOG if the file has other events than the log says.
+    Raises what `read_batches` raises; PBIO_CHECKSUM, before any event of the block; and PBIO_BAD_LOG if the file has
+    other events than the log says.
     """
-    runs = stretch.runs
-    part = FilePart(name, int(runs["start"][0]) + shift, int(runs["end"][-1]) + shift)
+    span, blocks = stretch.find_span(shift)
+    part = FilePart(name, span.start, span.stop)
     with _failing(name):
         size = source.seek(0, os.SEEK_END)
     if part.start >= size:
@@ -194,9 +225,22 @@ def read_stretch(
     chunker = Chunker(source, name, plan.formats, plan.store, plan.limits, plan.walk)
     maker = EventMaker(plan, part, chunker.formats, stretch, shift)
     chunker.find_sweeper = maker.find_sweeper
-    rest: Iterable[FileRange] = ()
+    rest: list[FileRange] = []
+    with _failing(name):
+        if blocks:
+            may_sweep = plan.sweep is not None and len(span) > FIRST_WINDOW
+            chunker.check = EventCheck(source, name, blocks, may_share=may_sweep)
+            chunker.check.catch_up(part.start)
+        yield from release_compared(_make_batches(chunker, maker, len(stretch.runs), rest), chunker, plan.limits)
+    maker.log_omissions()
+    for alone in rest:
+        yield from read_stretch(plan, alone, source, name, shift)
+
+
+def _make_batches(chunker: Chunker, maker: EventMaker, groups: int, rest: list[FileRange]) -> Iterator[pa.RecordBatch]:
+    """The events as far as they can be read together; `rest` gets the others."""
     try:
-        for chunk in _chunks(chunker, part, len(runs)):
+        for chunk in _chunks(chunker, maker.part, groups):
             chosen = maker.choose(chunk)
             for batch in maker.chunk_to_batches(chosen) if chosen is not None else ():
                 if batch.num_rows:
@@ -205,10 +249,7 @@ def read_stretch(
                 break
         maker.check()
     except _AstrayError:
-        rest = maker.rest()
-    maker.log_omissions()
-    for alone in rest:
-        yield from read_stretch(plan, alone, source, name, shift)
+        rest += maker.rest()
 
 
 class _AstrayError(Exception):
@@ -220,7 +261,7 @@ def _chunks(chunker: Chunker, part: FilePart, groups: int) -> Iterator[Chunk]:
         with _failing(part.name):
             yield from chunker.chunks(part.start, part.end, 0, joins=True)
     except PbioError as error:
-        if groups > 1:
+        if groups > 1 and error.code != "PBIO_CHECKSUM":
             raise _AstrayError from error
         raise
 

@@ -257,7 +257,8 @@ class ChannelFollower(Follower):
         # A failed batch is planned again without announcing its formats: the user has seen why it failed.
         known = first.formats if end == self._made else None
         planner.push_down(pushdown)
-        read = partial(read_events, self._root, fail_on_loss=self._options.fail_on_data_loss)
+        options = self._options
+        read = partial(read_events, self._root, fail_on_loss=options.fail_on_data_loss, checksums=options.checksums)
         return [
             partial(read, {type_id: planner.plans[type_id] for type_id, _ in task.ranges}, task)
             for task in planner.partitions(pieces, known=known, parallelism=parallelism)

@@ -114,7 +114,9 @@ class ChannelTable:
             if log.eager is not None and log.eager.is_new and getattr(error, "code", "") != "PBIO_EVENTS_GONE":
                 log.eager.leave()
             raise
-        read = partial(read_events, root, planner.plans, fail_on_loss=options.fail_on_data_loss)
+        read = partial(
+            read_events, root, planner.plans, fail_on_loss=options.fail_on_data_loss, checksums=options.checksums
+        )
         size = sum(task.bytes for task in tasks)
         uses_threads = gains_by_threads(size, sum(len(task.ranges) for task in tasks))
         return Scan(pushdown.schema, read, [(task, ()) for task in tasks], size, end, uses_threads=uses_threads)

@@ -12,8 +12,10 @@ from itertools import chain, groupby
 
 import pyarrow as pa
 
+from ecode.support.remedies import Remedy
 from morph import Rejection
 from morph.units import Path
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import (
     DataFiles,
     EventRange,
@@ -23,6 +25,7 @@ from pbio_spark.channels import (
     neighbours,
     stored_format,
 )
+from pbio_spark.channels.datafiles.sums import offer_unchecked
 from pbio_spark.channels.subscribe.catch_up import CatchUp
 from pbio_spark.channels.table.columns import ChannelColumns, ColumnConflict
 from pbio_spark.channels.table.log import ChannelLog, space_to_catalogue
@@ -80,12 +83,16 @@ class ChannelTask:
         )
 
     def read(self, files: DataFiles, plans: Mapping[str, ReadPlan]) -> Iterator[pa.RecordBatch]:
-        for type_id, part in self.ranges:
-            if isinstance(part, FileRange):
-                yield from files.read(plans[type_id], part)
-            else:
-                assert self.catch_up is not None
-                yield from self.catch_up.read(files, plans[type_id], part)
+        try:
+            for type_id, part in self.ranges:
+                if isinstance(part, FileRange):
+                    yield from files.read(plans[type_id], part)
+                else:
+                    assert self.catch_up is not None
+                    yield from self.catch_up.read(files, plans[type_id], part)
+        except PbioError as error:
+            offer_unchecked(error, Remedy("{checksums}=false"))
+            raise
 
 
 class ChannelTasks:
@@ -305,7 +312,7 @@ def _owner(piece: EventRange) -> tuple[object, ...]:
 
 
 def read_events(
-    root: str, plans: Mapping[str, ReadPlan], task: ChannelTask, *, fail_on_loss: bool
+    root: str, plans: Mapping[str, ReadPlan], task: ChannelTask, *, fail_on_loss: bool, checksums: bool
 ) -> Iterator[pa.RecordBatch]:
     """The events of a task, in order, as batches of the plans' schema and of a size that suits Spark.
 
@@ -313,7 +320,7 @@ def read_events(
     """
     began, rows = time.monotonic(), 0
     COUNTERS["bytesRead"] += task.bytes - task.counted
-    files = DataFiles(root, fail_on_loss=fail_on_loss)
+    files = DataFiles(root, fail_on_loss=fail_on_loss, checksums=checksums)
     decoded = task.read(files, plans)
     first = next(iter(plans.values()))
     for batch in chain(gather(decoded, first.limits), first.counted(task.counted)):

@@ -15,6 +15,7 @@ from pbio_spark.channels.commits.commit import Compact, Create, Data
 from pbio_spark.channels.commits.groups import Group
 from pbio_spark.channels.datafiles.footer import DamagedFooterError, read_footer
 from pbio_spark.channels.datafiles.footer_builder import file_to_footer
+from pbio_spark.channels.datafiles.sums import find_blocks, read_compared
 from pbio_spark.channels.layout import DATA, commit_path, is_data_path
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.log.state import State
@@ -124,11 +125,13 @@ class _Part:
         length: of the file as it was committed.
         shift: of its items, if it is a part of another file.
         groups: of its events.
+        sums: its checksums.
     """
 
     length: int
     shift: int | None
     groups: list[Group]
+    sums: str
 
 
 def _parts(
@@ -150,7 +153,7 @@ def _parts(
         here = [group for group in groups if group.file == number]
         if is_alive({group.channel for group in here}, version, state):
             file = entry.change.files[number]
-            yield _Part(file.bytes, places.get(file.path, (file.path, None))[1], here)
+            yield _Part(file.bytes, places.get(file.path, (file.path, None))[1], here, file.sums)
 
 
 def _file_problems(space: ChannelSpace, path: str, parts: Iterable[_Part]) -> Iterator[PbioError]:
@@ -180,6 +183,8 @@ def _check_part(space: ChannelSpace, path: str, source: BinaryIO | None, part: _
         group.resolved()
         items = records[group.ordinal : group.ordinal + group.count]
         _check_group(space, scanner, group, shift or 0, items)
+    for block in find_blocks(part.sums, shift or 0):
+        read_compared(source, range(*block[:2]), [block], path)
 
 
 def _footer_problems(where: str, source: BinaryIO) -> Iterator[PbioError]:

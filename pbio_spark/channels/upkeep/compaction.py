@@ -10,8 +10,9 @@ import numpy as np
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.quantities import Size, to_bytes
 from pbio_spark.channels.commits.checked import Keep, bad
-from pbio_spark.channels.commits.commit import Compact, DataFile
+from pbio_spark.channels.commits.commit import Compact, DataFile, EventFile
 from pbio_spark.channels.datafiles.footer_builder import merged_footer, points_in
+from pbio_spark.channels.datafiles.sums import compare_blocks, find_blocks
 from pbio_spark.channels.layout import new_data_path
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
@@ -61,6 +62,14 @@ def _in_batches(usage: FileUsage, files: Iterable[Committed], target: int) -> li
     return batches
 
 
+def _matches(data: bytes, file: EventFile) -> bool:
+    try:
+        compare_blocks(data, 0, find_blocks(file.sums), file.path)
+    except PbioError:
+        return False
+    return True
+
+
 def _merge(history: CommitHistory, folder: Folder, files: Sequence[Committed]) -> int:
     """Commit one file in the place of some; returns how many, or 0 if another compaction or a vacuum was faster."""
 
@@ -72,7 +81,7 @@ def _merge(history: CommitHistory, folder: Folder, files: Sequence[Committed]) -
         )
 
     read = lru_cache(1)(folder.read)
-    data = bytearray(MAGIC)
+    data, is_sound = bytearray(MAGIC), True
     parts, spans, inner = [], list[tuple[int, int]](), list[int]()
     for part in files:
         source, start = part.place or (part.file.path, 0)
@@ -83,13 +92,15 @@ def _merge(history: CommitHistory, folder: Folder, files: Sequence[Committed]) -
             old = old[start : start + part.file.bytes]
         if old is None or len(old) != part.file.bytes:
             bad(f"{source} is not the file that was committed")
+        is_sound = is_sound and _matches(old, part.file)
         shift = len(data) - len(MAGIC)
         parts.append((part.file.path, shift))
         spans += [(begin + shift, end + shift) for begin, end in part.spans]
         inner += [offset + shift for offset in points_in(old)]
         data += old[len(MAGIC) :]
     starts, ends = np.array(spans, np.int64).T
-    data += merged_footer(data, starts, ends, inner)
+    if is_sound:  # Statistics of damaged values would let filters skip them, and so hide the damage.
+        data += merged_footer(data, starts, ends, inner)
     path = new_data_path()
     folder.add(path, bytes(data))
     change = Compact(files[0].version, files[-1].version, DataFile(path, len(data)), tuple(parts))

@@ -36,14 +36,14 @@ def _make_folds(history: CommitHistory, folder: Folder) -> int:
         if any(start <= first and last <= stop for start, stop in spans):
             continue
         written = [history.text(version) or bad(f"commit {version} is missing") for version in range(first, last + 1)]
-        if sum(map(len, written)) > folds.LONGEST_FOLD:
+        fold = Fold(first, written)
+        if len(stored := fold_to_bytes(fold)) > folds.LONGEST_FOLD:
             if len(written) <= folds.SIZES[0]:
                 break  # commits are folded without gaps: see `CommitHistory._anchor`
             continue
-        fold = Fold(first, written)
         fold.check()
         try:
-            folder.add(fold_path(first, len(written)), fold_to_bytes(fold))
+            folder.add(fold_path(first, len(written)), stored)
         except PbioError as error:
             if error.code != "PBIO_NO_ROOM" or len(written) <= folds.SIZES[0]:
                 raise

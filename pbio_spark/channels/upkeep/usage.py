@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from pbio_spark.channels.commits.checked import Keep
-from pbio_spark.channels.commits.commit import Commit, Compact, Cut, Data, DataFile, Drop, Trim, Trims
+from pbio_spark.channels.commits.commit import Commit, Compact, Cut, Data, Drop, EventFile, Trim, Trims
 from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import State
 
@@ -32,7 +32,7 @@ class Committed:
     """
 
     version: int
-    file: DataFile
+    file: EventFile
     channels: set[int]
     spans: list[tuple[int, int]] = field(default_factory=list)
     moves: list[Relocation] = field(default_factory=list)
@@ -106,9 +106,8 @@ class FileUsage:
                 self.data |= {committed.file.path: committed for committed in files}
                 self.attachments |= {file.path: version for file in (change.directory, change.states_file) if file}
                 if change.numbers is not None:
-                    self._numbers[change.numbers.path] = Committed(
-                        version, change.numbers, set(rows["channel"].tolist())
-                    )
+                    file = EventFile(change.numbers.path, change.numbers.bytes)
+                    self._numbers[change.numbers.path] = Committed(version, file, set(rows["channel"].tolist()))
 
     def keeps_of(self, committed: Committed) -> frozenset[Keep]:
         """How long the remaining events of a file are kept; empty if none remain."""

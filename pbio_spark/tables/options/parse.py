@@ -297,9 +297,10 @@ def _check_place(parsed: Mapping[str, object], scopes: Collection[Scope]) -> Non
             )
     is_read = set(scopes) <= set(READS)
     of_sink = {"fail_on_data_loss"} if Scope.WRITE_STREAM in scopes else set()
+    of_reads = {"checksums"} if is_read else set()  # events are always written with them
     is_channels = bool(ways or parsed.get("channel_column"))
     for name in parsed:
-        if name in (OF_FILES if is_channels else OF_CHANNELS - of_sink):
+        if name in (OF_FILES - of_reads if is_channels else OF_CHANNELS - of_sink):
             hint = Remedy("name the channels to read with channel, channels or {channelPattern}")
             if not is_read:
                 hint = Remedy("name the channel to publish to with channel, or for each row with {channelColumn}")

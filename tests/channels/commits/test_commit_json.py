@@ -23,6 +23,7 @@ from pbio_spark.channels.commits.commit import (
     Data,
     DataFile,
     Drop,
+    EventFile,
     Held,
     Made,
     Replace,
@@ -69,7 +70,7 @@ def data_changes(draw: st.DrawFn) -> Data:
             said = draw(HEX), producer, sequence, event_time, derivation, sequences, times
             groups.append(Group(channel, number, start, end, ordinal, count, *said))
             ordinal += count + draw(st.integers(0, 2))
-        files.append(DataFile(f"data/{draw(st.uuids()).hex}.pbio", end))
+        files.append(EventFile(f"data/{draw(st.uuids()).hex}.pbio", end, draw(st.sampled_from(["", "9:AAAAAAAAAAA="]))))
     contents = st.builds(Contents, NUMBERS, st.integers(0, DIGESTS - 1))
     old, new = (
         st.builds(Transaction, TEXT, NUMBERS),

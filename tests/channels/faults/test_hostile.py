@@ -244,6 +244,10 @@ def test_a_commit_or_a_file_that_is_there_twice(counts: Channel) -> None:
     change(space, 3, lambda said: said["data"].update(files=there))
     assert any("names a file of another commit" in problem.reason for problem in problems(again(space)))
     change(space, 3, lambda said: said["data"].update(files=there * 2))
+    with pytest.raises(PbioError, match=r"PBIO_BAD_LOG.*checksums"):
+        again(space).channel("counts")
+    second.write_bytes(kept)
+    change(space, 3, lambda said: said["data"].update(files=there * 2, sums=None))
     with pytest.raises(PbioError, match=r"PBIO_BAD_LOG.*twice"):
         again(space).channel("counts")
     second.write_bytes(first.read_bytes())

@@ -262,7 +262,7 @@ def test_a_fold_that_was_damaged_removes_nothing(full: ChannelSpace) -> None:
 
 
 def test_commits_that_are_too_long_together_stay(full: ChannelSpace, monkeypatch: pytest.MonkeyPatch) -> None:
-    for longest, count in ((100, 0), (3 * 520, 12)):
+    for longest, count in ((100, 0), (3 * 700, 12)):
         monkeypatch.setattr(folds, "LONGEST_FOLD", longest)
         full.vacuum(linger=NOW)
         assert len(listed(full, ".fold")) == count

@@ -95,11 +95,12 @@ def test_a_lost_or_lying_file_is_an_error(space: ChannelSpace) -> None:
     paths = sorted(Path(space.root, "data").iterdir(), key=lambda path: path.stat().st_mtime_ns)
     whole = paths[0].read_bytes()
     paths[0].write_bytes(whole[:-28] + b"\1\0\0\x18" + b"\0" * 24)  # its last event became a comment
-    assert "the file has 2 events where the log has 3" in refusal(space, channel="counts")
+    assert "PBIO_CHECKSUM" in refusal(space, channel="counts", mode="permissive")
+    assert "the file has 2 events where the log has 3" in refusal(space, channel="counts", checksums=False)
     paths[0].write_bytes(whole[:-28] + b"\xee" * 28)
-    assert "PBIO_BAD_ITEM" in refusal(space, channel="counts")
+    assert "PBIO_BAD_ITEM" in refusal(space, channel="counts", checksums=False)
     schema = columns(("n", pa.int32()), ("_corrupt_record", pa.struct([("offset", pa.int64())])))
-    rows = load(space.root, schema=schema, channel="counts", mode="permissive")
+    rows = load(space.root, schema=schema, channel="counts", checksums=False, mode="permissive")
     assert [row["n"] for row in rows] == [0, 1, None, *ALL[3:]]
     assert rows[2]["_corrupt_record"] == {"offset": len(whole) - 28}
     paths[0].unlink()
@@ -129,13 +130,15 @@ def test_damage_of_one_group_costs_no_other(space: ChannelSpace, data: bytes) ->
     path.write_bytes(whole)
     edited(path, at, data)
     with pytest.raises(PbioError) as caught:
-        numbers(space)
+        numbers(space, checksums=False)
     assert caught.value.offset == at
     schema = columns(("n", pa.int32()), ("_corrupt_record", pa.struct([("offset", pa.int64())])))
-    rows = load(space.root, schema=schema, channel="counts", mode="permissive")
+    rows = load(space.root, schema=schema, channel="counts", checksums=False, mode="permissive")
     assert [row["n"] for row in rows] == [0, 1, 2, 10, 11, None, 20, 21, 22]
     assert rows[5]["_corrupt_record"] == {"offset": at}
-    dropped = load(space.root, schema=schema, channel="counts", mode="dropmalformed", startingOffsets="5.0.1")
+    dropped = load(
+        space.root, schema=schema, channel="counts", checksums=False, mode="dropmalformed", startingOffsets="5.0.1"
+    )
     assert [row["n"] for row in dropped] == [11, 20, 21, 22]
 
 
@@ -143,9 +146,9 @@ def test_a_record_that_swallows_another_is_not_sound(space: ChannelSpace) -> Non
     path = Path(load(space.root, channel="counts", metadataColumn="m")[0]["m"]["file_path"])
     edited(path, place(space, "counts", 0) + 4, (20 + 28).to_bytes(4))
     with pytest.raises(PbioError, match="PBIO_BAD_RECORD"):
-        numbers(space)
+        numbers(space, checksums=False)
     with pytest.raises(PbioError, match=r"PBIO_BAD_LOG.*2 events.* 3"):
-        numbers(space, mode="dropmalformed")
+        numbers(space, checksums=False, mode="dropmalformed")
 
 
 def test_a_dropped_channel_between_planning_and_reading(space: ChannelSpace) -> None:

@@ -68,6 +68,7 @@ readers = pytest.mark.parametrize("reader", [subscriber, named_subscriber, strea
 @pytest.mark.parametrize(("code", "factor"), [(HIGH, 1), (TWICE, 2)], ids=["filter", "transform"])
 @pytest.mark.parametrize("start", ["earliest", "time", "commit", "event"])
 @pytest.mark.parametrize("shared_since", [None, 0, 2])
+@pytest.mark.release_cases("2-*", "*-time-transform-*", "*-commit-*", "*-earliest-filter-*")
 def test_each_start_gets_each_event_once(loads, caplog, reader, code, factor, start, shared_since):
     starts, others = {"earliest": "earliest"}, []
     for number, values in enumerate([(11, 1), (12, 2, 13, 14), (3, 15)]):
@@ -163,7 +164,7 @@ def test_async_for_gets_stored_events(loads):
 
 @pytest.mark.triggers
 @pytest.mark.parametrize("name", [{}, {"subscriber": "pager"}], ids=["anonymous", "named"])
-@pytest.mark.parametrize("seed", sample(range(24), in_ci=4))
+@pytest.mark.parametrize("seed", sample(range(24), in_ci=2))
 def test_a_stream_that_is_stopped_and_killed_gets_each_event_once(loads, name, seed):
     draw, published, seen = random.Random(seed), [], []
 

@@ -223,12 +223,6 @@ class DoubtKind(Enum):
         "A reader of a durable channel misses events, as when code traps on them or its subscriber has expired.",
         "Accept the loss with `fail_on_loss=False`, in Spark `failOnDataLoss=false`.",
     )
-    START_BEFORE_MODULATOR = DoubtRow(
-        DoubtSubject.CHANNELS,
-        "PBIO_EVENTS_GONE",
-        "A new subscriber with a modulator starts at stored events, for which the modulator has not run.",
-        "Use `filter` in place of the modulator, or start from `latest`.",
-    )
     BATCH_DROPPED = DoubtRow(
         DoubtSubject.CHANNELS,
         "PBIO_OTHER_BATCH",

@@ -114,7 +114,8 @@ CODES: dict[str, str] = {
     "PBIO_UNKNOWN_CHANNEL": "The channel does not exist or has been dropped.",
     # gateways
     "PBIO_BAD_MESSAGE": "A Grid message is not XML, or breaks a rule of the protocol.",
-    "PBIO_DISCONNECTED": "The connection to a peer of a gateway has ended, or the peer has ended the subscription.",
+    "PBIO_DISCONNECTED": "The connection to a peer of a gateway has ended, or the peer has ended the subscription. "
+    "Or a sender is closed, or a forked child uses a sender or a writer of its parent.",
     "PBIO_NO_REPLY": "A Grid peer did not answer a request in time.",
     "PBIO_OPEN_GATEWAY": "A gateway would listen beyond loopback, and its configuration does not say who may publish.",
     "PBIO_UNNAMED_PRODUCER": "Grid events have sequence numbers, but their producer has no name of its own.",

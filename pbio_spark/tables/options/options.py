@@ -531,7 +531,8 @@ class Options:
         *READS,
         doc="Code that runs at the sources of the channel's events; the query reads its events: see [eager "
         "handlers](../code.md#from-spark). For a stream, sources run it while the query runs or, "
-        "with `subscriber`, as long as that name is known; for a batch, from the first read with this code on.",
+        "with `subscriber`, as long as that name is known; for a batch, from the first read with this code on. "
+        "The query itself runs it on [earlier events](code.md#stored-events).",
     )
     parameters: Mapping[str, Any] | str | None = option(
         values.parameters, None, *READS, doc="The values of `param` for the code of `modulator`."

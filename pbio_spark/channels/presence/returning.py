@@ -15,6 +15,7 @@ from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.missed import LossPolicy
+from pbio_spark.channels.presence.starts import round_up
 from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.wire.resync import numbered
 
@@ -59,8 +60,10 @@ def _in_parent(history: CommitHistory, parent: int, subscriber: Subscriber) -> P
     """The events of code have other positions than their parent's, so a commit is either finished or read again."""
     position = subscriber.position
     version = position.version
-    if subscriber.channel == parent or subscriber.is_catching_up or position == Position(version):
+    if position == Position(version):
         return position
+    if subscriber.channel == parent or subscriber.is_catching_up:
+        return round_up(history, parent, position)
     is_finished = not subscribers.count_unread(history, subscriber, version, version + 1)
     return Position(version + 1 if is_finished else version)
 

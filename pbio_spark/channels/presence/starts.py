@@ -23,9 +23,31 @@ def find_start(history: CommitHistory, start: EarlyStart, parent: ChannelInfo, c
         return start
     first = (history.channel(parent.id) or parent).first
     if child is not None:
-        child = history.channel(child.id) or child
-        first = child.first if child.gone > Position(first) else min(first, child.first)
+        first = min(first, (history.channel(child.id) or child).first)
     return Position(max(first, history.first_since(start, 1) if isinstance(start, int) else 0))
+
+
+def round_up(history: CommitHistory, channel: int, position: Position) -> Position:
+    """A position after a channel's last event of a commit, as the next commit: derived events may follow it there."""
+    groups = list(history.groups_of(channel, range(position.version, position.version + 1)))
+    is_last = bool(groups) and all(group.end_in(version) <= position for version, group in groups)
+    return Position(position.version + 1) if is_last else position
+
+
+def precedes_code(history: CommitHistory, parent: int, position: Position) -> bool:
+    """Whether a position follows a channel's events of a commit, but not all that modulators have made of them."""
+    entry = history.entry(position.version) if round_up(history, parent, position) != position else None
+    if entry is None or not isinstance(entry.change, Data):
+        return False
+    later = {group.channel for group in history.groups(entry.change) if group.end_in(position.version) > position}
+    return any(find_modulated(history, channel) == parent for channel in later)
+
+
+def find_modulated(history: CommitHistory, channel: int) -> int | None:
+    """The parent of a modulator's channel, which may have been dropped; None for any other channel."""
+    known = history.channel(channel) or getattr(history.entry(channel), "change", None)
+    code = getattr(known, "derivation", None)
+    return code.parent if code is not None and code.is_temporary else None
 
 
 def is_foreign(history: CommitHistory, position: Position, channel: int, others: set[int] | None = None) -> bool:

@@ -16,7 +16,7 @@ from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence.missed import LOSS_HINT, LossPolicy
 from pbio_spark.channels.presence.returning import AT_SOURCES, GONE, REPLACED, MissCause, report_missed
-from pbio_spark.channels.presence.starts import EarlyStart, find_start, is_foreign
+from pbio_spark.channels.presence.starts import EarlyStart, find_start, is_foreign, precedes_code
 from pbio_spark.channels.subscribe.catch_up import CatchUp
 
 if TYPE_CHECKING:
@@ -47,12 +47,13 @@ class StoredEvents:
         history = self.space.history
         position = find_start(history, start, parent, child)
         if position.version < child.id:
-            is_unclear = is_foreign(history, position, parent.id)
+            is_unclear = is_foreign(history, position, parent.id) or precedes_code(history, parent.id, position)
         else:
             is_unclear = is_foreign(history, position, child.id, {parent.id})
         if is_unclear:
-            reason = f"{position} divides other events of commit {position.version} than those that this reader gets"
-            hint = Remedy("{} reads all of that commit", self.spell(str(Position(position.version + is_end))))
+            reason = f"{position} lies among other events of commit {position.version} than those that this reader gets"
+            whole, none = (self.spell(str(Position(position.version + after))) for after in (is_end, not is_end))
+            hint = Remedy("{} reads all of that commit, and {} none of it", whole, none)
             raise PbioError("PBIO_BAD_OFFSET", reason, file=self.space.root, hint=hint)
         return position
 

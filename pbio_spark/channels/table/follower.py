@@ -110,8 +110,8 @@ class ChannelFollower(Follower):
                     report_dropped(log, kept)
                 planner = self._start_planning(log, kept)
             except BaseException:
-                if log.eager is not None and log.eager.is_new:
-                    log.eager.leave()
+                if log.eager is not None:
+                    log.eager.withdraw()
                 raise
             self._opened = log, planner, None if name is None else StreamSubscriber(name, log.space.folder, log)
             if self._is_bounded:

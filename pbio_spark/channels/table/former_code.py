@@ -11,7 +11,7 @@ import msgspec
 from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import LogOffset, Position, json_to_offset, offset_to_json
-from pbio_spark.channels.subscribe.streams.eager_stream import find_modulated
+from pbio_spark.channels.presence.starts import find_modulated
 from pbio_spark.channels.table.kept_types import KeptTypes
 from pbio_spark.channels.table.log import ChannelLog
 from pbio_spark.tables.base import Offset

@@ -5,6 +5,7 @@ import json
 import random
 import time
 from datetime import UTC, datetime
+from itertools import islice
 
 import pytest
 
@@ -225,3 +226,57 @@ def test_a_checkpoint_from_before_the_stored_events_were_read_goes_on_without_th
     restarted = Query(loads.space, of_release_1_8, **options)
     assert restarted.batches() == [rows(12)]
     assert restarted.offset["version"] == 1
+
+
+def test_earliest_does_not_skip_events_that_only_the_channel_still_keeps(space):
+    loads, code = space.create_channel("loads", LOAD, keep="subscribed"), to_options(HIGH, "earliest")
+    loads.subscribe(name="slow")
+    loads.submit(rows(11))
+    pager = loads.subscribe(modulator=HIGH, name="pager", start="earliest")
+    loads.submit(rows(12))
+    assert firsts(load(space.root, **code)) == firsts(pager.events()) == [11, 12]
+    pager.acknowledge()
+    space.vacuum(**NOW)
+    assert subscriber(space, HIGH, "earliest")() == [11, 12]
+    with pytest.raises(PbioError, match="PBIO_EVENTS_GONE"):
+        load(space.root, **code)
+    assert firsts(load(space.root, **code, failOnDataLoss=False)) == [11]
+
+
+def test_the_position_of_the_first_event_of_removed_code_skips_no_commit(space, loads):
+    with loads.subscribe(modulator=HIGH) as earlier:
+        version = loads.submit(rows(1, 11, 12)).version
+        position = next(earlier.events()).position
+    loads.submit(rows(13))
+    with pytest.raises(PbioError, match=rf"PBIO_BAD_OFFSET[\s\S]*'{version}.0.0' reads all.*'{version + 1}.0.0' none"):
+        loads.subscribe(modulator=HIGH, start=position)
+    assert [subscriber(space, HIGH, f"{one}.0.0")() for one in (version, version + 1)] == [[11, 12, 13], [13]]
+
+
+def test_a_name_that_has_read_a_commit_does_not_get_it_again_from_shared_code(space, loads):
+    with loads.subscribe(modulator=HIGH):
+        with loads.subscribe(name="pager") as plain:
+            loads.submit(rows(1, 11, 12))
+            assert firsts(islice(plain.events(), 3)) == [1, 11, 12]
+            plain.acknowledge()
+        loads.submit(rows(13))
+        assert subscriber(space, HIGH, "latest", "pager")() == [13]
+
+
+def test_a_named_stream_that_has_failed_to_start_takes_its_next_start(space, loads):
+    loads.submit(rows(11))
+    with pytest.raises(PbioError, match="nope"):
+        Query(space, **to_options(HIGH, "latest"), subscriber="pager", filter="{ return input.nope; }")
+    loads.submit(rows(12))
+    assert firsts(Query(space, **to_options(HIGH, "earliest"), subscriber="pager").batch()) == [11, 12]
+
+
+def test_a_stopped_stream_does_not_judge_its_backlog_by_later_parameters(space, loads):
+    space.create_parameters("bounds", {"least": 10.0})
+    options = {"channel": "loads", "modulator": "{ return input.load > param.least; }", "parameters": "bounds"}
+    query = Query(space, **options)
+    query.planner.stop()
+    loads.submit(rows(12))
+    space.set_parameters("bounds", {"least": 20.0})
+    with pytest.raises(PbioError, match="PBIO_EVENTS_GONE"):
+        Query(space, query.offset, **options).batch()

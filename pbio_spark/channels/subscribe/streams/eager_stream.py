@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING, Literal, NamedTuple
 from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.derive.modulator import Modulator
-from pbio_spark.channels.log.history import CommitHistory, has_events
+from pbio_spark.channels.log.history import has_events
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.missed import LossPolicy
-from pbio_spark.channels.presence.starts import EarlyStart, is_foreign
+from pbio_spark.channels.presence.starts import EarlyStart, find_modulated, is_foreign, round_up
 from pbio_spark.channels.presence.subscribers import ANONYMOUS, EXPIRE_AFTER
 from pbio_spark.channels.presence.watch import release
 from pbio_spark.channels.subscribe.backlog_start import Entry, StoredEvents
@@ -164,7 +164,7 @@ class EagerStream:
             return max(Position(self.info.id), offset.position)
         if start is not None and start.version >= self.info.id:
             start = None if is_foreign(history, start, self.info.id, {self._parent.id}) else start
-        if start is not None and self._backlog.can_catch_up(self.info, start):
+        if start is not None and self._backlog.can_catch_up(self.info, start) and self._had_parameters(start):
             return start
         reason = (
             f"events of {self._parent.name!r} from {offset.position} on were published while no source ran this "
@@ -184,6 +184,13 @@ class EagerStream:
             return following
         return max(Position(self.info.id), offset.position)
 
+    def _had_parameters(self, start: Position) -> bool:
+        """Whether the events from a position to the code were published with the values that its shared block has."""
+        history, code = self._space.history, self.info.derivation
+        with history.lock:
+            block = history.catch_up().derived.blocks.get(code.shared if code else 0)
+        return block is None or not has_events(history, self._parent.id, start, min(block.version, self.info.id))
+
     def _list_former(self, offset: LogOffset) -> list[int]:
         """The channels of an offset that modulators have derived from the parent."""
         return [one for one in offset.channels or () if find_modulated(self._space.history, one) == self._parent.id]
@@ -191,7 +198,7 @@ class EagerStream:
     def _find_in_parent(self, offset: LogOffset) -> Position | None:
         """Where an offset is in the parent; None if it is of an unrelated channel, or divides a modulator's events."""
         if self._parent.id in (offset.channels or ()):
-            return offset.start(self._parent.id)
+            return round_up(self._space.history, self._parent.id, offset.start(self._parent.id))
         for former in self._list_former(offset):
             position = offset.start(former)
             if offset.backlog_end:
@@ -232,13 +239,6 @@ class EagerStream:
     def _detach(self) -> None:
         subscribers.forget(self._space.folder, self.info.id, self.name)
         release(self._space.history, self._space.folder, self.info.id)
-
-
-def find_modulated(history: CommitHistory, channel: int) -> int | None:
-    """The parent of a modulator's channel, which may have been dropped; None for any other channel."""
-    known = history.channel(channel) or getattr(history.entry(channel), "change", None)
-    code = getattr(known, "derivation", None)
-    return code.parent if code is not None and code.is_temporary else None
 
 
 def _spell_start(start: str) -> Remedy:

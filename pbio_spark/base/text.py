@@ -6,6 +6,7 @@ import logging
 from collections.abc import Sequence
 
 from ecode.support.escaping import printable as printable
+from pbio_spark.base.url_secrets import hide_url_secrets
 
 LOGGERS = (
     "pbio_spark",
@@ -19,6 +20,7 @@ def prepare_logs() -> None:
     for name in LOGGERS:
         logging.getLogger(name).addFilter(_add_code)
         logging.getLogger(name).addFilter(_escape_arguments)
+        logging.getLogger(name).addFilter(_hide_secrets)
 
 
 def _add_code(record: logging.LogRecord) -> bool:
@@ -31,6 +33,14 @@ def _add_code(record: logging.LogRecord) -> bool:
 def _escape_arguments(record: logging.LogRecord) -> bool:
     if isinstance(record.args, tuple):
         record.args = tuple(_shorten(printable(value)) if isinstance(value, str) else value for value in record.args)
+    return True
+
+
+def _hide_secrets(record: logging.LogRecord) -> bool:
+    """Warnings name their files, whose URLs may have secrets."""
+    message = record.getMessage()
+    if (shown := hide_url_secrets(message)) != message:
+        record.msg, record.args = shown, ()
     return True
 
 

@@ -16,7 +16,7 @@ HIDDEN = (
 """The names and values of the options and settings that Spark is to hide. The JVM adapter has the same pattern."""
 
 _OPTION = "option."
-_OF_STORES = ("storage", "kafka.", "fs.", "google.cloud.", "spark.hadoop.")
+_OF_STORES = ("storage.", "kafka.", "fs.", "google.cloud.", "spark.hadoop.")
 _WHERE = (
     "leave it out, and give it to the session with spark.conf.set: for S3 as fs.s3a.access.key and fs.s3a.secret.key, "
     "for Azure as fs.azure.account.key, for others as docs/reference/operating.md lists; or use CREATE TEMPORARY VIEW "
@@ -28,7 +28,7 @@ def refuse_credentials(properties: Mapping[str, str], place: str | None = None) 
     """Raise PBIO_STORED_CREDENTIAL if the properties of a table have one. Those of its OPTIONS begin with `option.`."""
     for key, value in sorted(properties.items()):
         name = key.lower().removeprefix(_OPTION)
-        is_setting = name.startswith(_OF_STORES)
+        is_setting = f"{name}.".startswith(_OF_STORES)
         # Other values may be types or programs, whose members are no settings; other properties are the user's own.
         is_named = is_setting or (name != key.lower() and not value.lstrip().startswith("{"))
         if is_credential(name, value) if is_named else hide_url_secrets(value) != value:

@@ -75,7 +75,7 @@ class StreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
 
     def initialOffset(self) -> Offset:  # noqa: N802 - Spark's name
         if self._first is None:  # Spark asks twice, and the end of the input moves
-            refuse_in_checkpoint(self._paths)  # only here, so that a checkpoint which exists goes on
+            refuse_in_checkpoint(self._paths)  # only here, so that a checkpoint with a finished batch goes on
             self._first = self._follower.initial_offset()
         return self._first
 

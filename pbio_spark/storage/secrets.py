@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import re
 from collections.abc import Mapping
 from typing import Any
@@ -11,16 +10,16 @@ from pbio_spark.base.url_secrets import hide_url_secrets
 
 _SECRET = re.compile(
     r"secret|passw|passphrase|token|key(?!id|_?file)|credential|connection_?string|authorization|cookie"
-    r"|(jaas|oauthbearer)\.config|^sig$|signature",
+    r"|(jaas|oauthbearer)\.config|^(sig|auth|delegation)$|signature",
     re.IGNORECASE,
 )
-_ABOUT_SECRET = re.compile(r"[._](location|type|url|provider|path|chain)$", re.IGNORECASE)
+_ABOUT_SECRET = re.compile(
+    r"[._](location|type|url|provider|path|chain|version|file|name|policy|keytab)$", re.IGNORECASE
+)
 """The end of a name that says only where or what a secret is."""
 _NO_TOKEN = re.compile(r"anon|google_default|cache|cloud|browser|[/~].{0,200}|.*\.json")
 """For Google's library, a token may also name a method or a file."""
-_MEMBER = re.compile(r"""["']([^"']+)["']\s*:\s*["']([^"']*)""")
-_LOGGERS = ("", ".source", ".source.write", ".channels", ".columns")
-"""Those of this package that name files. A filter does not apply to the loggers below its own."""
+_MEMBER = re.compile(r"""["']([^"']+)["']\s*:\s*\[?\s*["']([^"']*)""")
 _SHORTEST = 6
 """Shorter values are words such as `anon`; hiding them would garble messages."""
 
@@ -72,15 +71,3 @@ def scrub(error: BaseException | None) -> None:
         if cause is not None and hidden(str(cause)) != str(cause):
             error.__cause__, error.__suppress_context__ = None, True
         error = cause
-
-
-def _hide_in_record(record: logging.LogRecord) -> bool:
-    """Warnings name their files, whose URLs may have secrets."""
-    message = record.getMessage()
-    if (shown := hide_url_secrets(message)) != message:
-        record.msg, record.args = shown, ()
-    return True
-
-
-for _name in _LOGGERS:
-    logging.getLogger(f"pbio_spark{_name}").addFilter(_hide_in_record)

@@ -185,6 +185,8 @@ def test_each_place_in_the_hint_leads_to_the_rows(session, s3, keys):
     hint = str(caught.value).partition("hint:")[2]
     declare(re.search("CREATE (TEMPORARY VIEW)", hint)[1] + " v", keys)
     assert ids(session.table("v")) == [1]
+    declare("TEMPORARY VIEW storage_events", {"storage": f'{{"key": "{PLANTED}"}}', **keys})
+    session.sql("CREATE TEMPORARY VIEW above AS SELECT id FROM storage_events")
     for name in re.findall(r"fs\.[\w.]+\w", hint):
         session.conf.set(name, PLANTED)
     declare("TABLE t", {"storage.endpoint_url": s3.url})
@@ -299,6 +301,9 @@ def test_a_warning_about_a_url_shows_no_secret(s3, keys, caplog):
         ("option.storage", '{"client_kwargs": {"aws_secret_access_key": "x"}}'),
         ("option.storage.headers", "{'Authorization': 'Basic x'}"),
         ("option.storage.params", '{"sig": "x"}'),
+        ("option.storage.params", '{"delegation": "x"}'),
+        ("option.storage.client_kwargs", '{"auth": ["ann", "x"]}'),
+        ("location", "simplecache::http:/host/a?v=1&api_key=x"),
         ("option.storage.token", '{"type": "service_account", "private_key": "x"}'),
         ("option.storage.connection_string", "AccountName=a;AccountKey=x"),
         ("option.storage.endpoint_url", "https://ann:x@host"),
@@ -323,5 +328,12 @@ def test_other_options_and_properties_are_no_credentials():
         "option.kafka.ssl.keystore.location": "/etc/store.p12",
         "location": "abfss://data@account.dfs.core.windows.net/key=1",
         "primary_key": "id",
+        "storage_key": "id",
+        "docs": "https://wiki.example/display?spaceKey=DATA",
+        "owner": "http://host:8080?mail=ann@example.org",
+        "option.storage.config_kwargs": '{"signature_version": "s3v4"}',
+        "option.storage.client_kwargs": '{"endpoint_url":"http://127.0.0.1:9000","project":"a@b"}',
+        "option.storage.token_file": "/var/run/token",
+        "option.kafka.sasl.kerberos.keytab": "/etc/ann.keytab",
     }
     assert refuse_credentials(harmless) is None

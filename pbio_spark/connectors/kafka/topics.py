@@ -55,7 +55,8 @@ def oldest_message(config: Mapping[str, Any] | None) -> float:
 
 def largest_batch(config: Mapping[str, Any] | None) -> int | None:
     """How many bytes the messages have at most that a producer sends together; None if the brokers do not say."""
-    return None if config is None else int(config["max.message.bytes"].value)
+    setting = (config or {}).get("max.message.bytes")
+    return None if setting is None else int(setting.value)
 
 
 def topic_config(client: Client, topic: str) -> Mapping[str, Any] | None:

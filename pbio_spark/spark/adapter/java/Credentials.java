@@ -6,6 +6,7 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.Set;
 import java.util.WeakHashMap;
+import java.util.regex.Pattern;
 import org.apache.spark.sql.catalyst.analysis.ResolvedIdentifier;
 import org.apache.spark.sql.catalyst.analysis.ResolvedTable;
 import org.apache.spark.sql.catalyst.catalog.CatalogStorageFormat;
@@ -26,8 +27,9 @@ import scala.Product;
 final class Credentials {
     private static final String REDACTED = "spark.sql.redaction.options.regex";
     private static final String HIDDEN = "(?i)^(option\\.)?(storage(\\.|$)|kafka\\.(sasl|ssl)\\.)"
-        + "|^(spark\\.hadoop\\.)?(fs|google\\.cloud)\\..*\\bkey\\b|://[^/\\s:@]*:[^/\\s]+@"
-        + "|://\\S*[?&](?:[\\w-]*(?:sig|signature|token|secret|password|credential|key)|delegation)=";
+        + "|^(spark\\.hadoop\\.)?(fs|google\\.cloud)\\..*\\bkey\\b|(:/+[^/\\s:@?#\"]*:)[^/\\s?#\"]+@"
+        + "|:/[^\\s?]*\\?(?:\\S*&)?(?:[\\w-]*(?:sig|signature|token|secret|password|credential"
+        + "|(?:api|access|account|subscription)[-_]?key)|key|delegation)=";
     private static final Set HIDING = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap()));
 
     /** Does once what `register` does, for a session that has only the jar. */
@@ -77,7 +79,8 @@ final class Credentials {
             for (Object key : given.keySet()) {
                 String value = (String) given.get(key);
                 boolean isSpelled = text.contains(value) || value.matches("(?s).*['\"\\\\].*");  // or may be escaped
-                if (isSpelled && text.toLowerCase().contains((String) key)) spelled.put(key, value);
+                String option = "(?is).*\\bWITH\\s*\\((.*[^\\w.])?" + Pattern.quote((String) key) + "[^\\w.].*";
+                if (isSpelled && text.matches(option)) spelled.put(key, value);
             }
             ask(Plans.tableOf(node).name, nameOf(statement), null, spelled, null);
         }

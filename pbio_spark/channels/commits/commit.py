@@ -260,7 +260,7 @@ class Data:
     @property
     def incomplete(self) -> set[int]:
         """The derived channels that lack events of the commit, or may."""
-        named = {channel for channel, *_ in (*self.lost, *self.missed, *self.refused, *self.doubted)}
+        named = {one[0] for one in (*self.lost, *self.missed, *self.refused)} | {one[0] for one in self.doubted}
         return named.union(made.channel for made in self.made if made.trapped)
 
 

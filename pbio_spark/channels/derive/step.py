@@ -7,7 +7,7 @@ can call. Both behave alike: events come in order, and an event on which a progr
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, TypeAlias
 
@@ -210,7 +210,13 @@ class Tally:
     def add_traps(self, traps: Mapping[int, PbioError | None]) -> None:
         """The events on which programs trapped, with the reasons; None for one that is damaged."""
         if traps:
-            self.add(len(traps), next((str(error) for error in traps.values() if error), DAMAGED))
+            self.add(len(traps), _explain_first(traps.values()))
+
+
+def _explain_first(errors: Iterable[PbioError | None]) -> str:
+    """One line, without the error's hint, which is for the filter of a read."""
+    error = next(filter(None, errors), None)
+    return DAMAGED if error is None else f"[{error.code}] {error.reason.partition('\n')[0]}"
 
 
 StageStep: TypeAlias = "NativeStep | PlainProgram"
@@ -358,8 +364,7 @@ class NativeStep:
         is_sound = (rows >= 0) & (decoded.status == 0)
         is_bad = ~is_sound if decoded.refused is None else ~is_sound & ~decoded.refused
         if is_bad.any():
-            reason = next((str(error) for error in decoded.errors.values() if error is not None), DAMAGED)
-            tally.add(int(is_bad.sum()), reason)
+            tally.add(int(is_bad.sum()), _explain_first(decoded.errors.values()))
         sound, taken, batch = ordinals[is_sound], rows[is_sound], decoded.batch
         if self.encoder is None:
             return StepResult(sound, None)

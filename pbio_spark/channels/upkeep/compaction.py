@@ -71,7 +71,10 @@ def _matches(data: bytes, file: EventFile) -> bool:
 
 
 def _merge(history: CommitHistory, folder: Folder, files: Sequence[Committed]) -> int:
-    """Commit one file in the place of some; returns how many, or 0 if another compaction or a vacuum was faster."""
+    """Commit one file in the place of some; returns how many, or 0 if another compaction or a vacuum was faster.
+
+    A damaged file stays as it is, so that it can be put back from a copy of the space.
+    """
 
     def is_outdated(state: State) -> bool:
         return any(
@@ -81,7 +84,7 @@ def _merge(history: CommitHistory, folder: Folder, files: Sequence[Committed]) -
         )
 
     read = lru_cache(1)(folder.read)
-    data, is_sound = bytearray(MAGIC), True
+    data = bytearray(MAGIC)
     parts, spans, inner = [], list[tuple[int, int]](), list[int]()
     for part in files:
         source, start = part.place or (part.file.path, 0)
@@ -92,15 +95,17 @@ def _merge(history: CommitHistory, folder: Folder, files: Sequence[Committed]) -
             old = old[start : start + part.file.bytes]
         if old is None or len(old) != part.file.bytes:
             bad(f"{source} is not the file that was committed")
-        is_sound = is_sound and _matches(old, part.file)
+        if not _matches(old, part.file):
+            continue
         shift = len(data) - len(MAGIC)
         parts.append((part.file.path, shift))
         spans += [(begin + shift, end + shift) for begin, end in part.spans]
         inner += [offset + shift for offset in points_in(old)]
         data += old[len(MAGIC) :]
+    if not parts:
+        return 0
     starts, ends = np.array(spans, np.int64).T
-    if is_sound:  # Statistics of damaged values would let filters skip them, and so hide the damage.
-        data += merged_footer(data, starts, ends, inner)
+    data += merged_footer(data, starts, ends, inner)
     path = new_data_path()
     folder.add(path, bytes(data))
     change = Compact(files[0].version, files[-1].version, DataFile(path, len(data)), tuple(parts))
@@ -113,4 +118,4 @@ def _merge(history: CommitHistory, folder: Folder, files: Sequence[Committed]) -
     if version is None:
         folder.remove(path)
         return 0
-    return len(files)
+    return len(parts)

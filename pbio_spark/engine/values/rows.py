@@ -107,7 +107,10 @@ def _plain(given: pa.RecordBatch) -> pa.RecordBatch:
         try:
             columns.append(plain_column(column))
         except pa.ArrowException as error:
-            hint = "PBIO has microseconds: round the times" if pa.types.is_timestamp(field.type) else ""
+            hint = ""
+            if pa.types.is_timestamp(field.type):
+                is_finer = getattr(column.type, "unit", "ns") == "ns"
+                hint = "PBIO has microseconds: round the times" if is_finer else "correct the time, or make it null"
             reason = f"{column.type} to {field.type}: {error}"
             raise PbioError("PBIO_BAD_VALUE", reason, field="$" + step_to_text(field.name), hint=hint) from None
         if has_decimals(field.type):

@@ -135,6 +135,18 @@ def test_a_compaction_does_not_hide_damage_from_a_filter(space):
     assert until_error(scan(space, filter=f"{{ return input.n == {BASE + 19_999}; }}")) == []
 
 
+def test_a_file_that_was_damaged_before_a_compaction_can_still_be_put_back(space):
+    channel = space.create_channel("c", TYPE)
+    for number in (0, 2, 4):
+        publish(channel, [number])
+    copies = {path: path.read_bytes() for path in Path(space.root).glob("data/*")}
+    flip(space, 2)
+    merge(space)
+    (damaged,) = filter(Path.exists, copies)
+    damaged.write_bytes(copies[damaged])
+    assert list(scan(space)) == list(subscriber(space)) == [0, 2, 4]
+
+
 def test_the_hint_to_restore_the_file_reaches_the_published_values(space):
     publish(space.create_channel("c", TYPE), [0, 2])
     (path,) = Path(space.root).glob("data/*")

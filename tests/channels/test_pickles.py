@@ -30,7 +30,8 @@ def taken(subscription, timeout=0):
 def test_workers_publish_to_durable_and_live_channels_and_get_errors(space):
     durable, live = space.create_channel("durable", COUNT), space.create_channel("live", COUNT, live=True)
     rows = [{"n": n} for n in range(20)]
-    with live.subscribe() as watcher, multiprocessing.Pool(1) as pool:
+    # The server that forks by default may have the folder of sockets of an earlier test in its environment.
+    with live.subscribe() as watcher, multiprocessing.get_context("spawn").Pool(1) as pool:
         for channel in (durable, live):
             pool.map(partial(Channel.submit, channel), rows, chunksize=1)
         events = watcher.events(30)

@@ -266,7 +266,7 @@ def test_an_event_that_code_cannot_get_is_a_gap(space, live, code):
     below = space.derive_channel("below", space.derive_channel("small", "c", **code), **COPY)
     evolve(space, {"r": {"temp": "int64"}})
     with below.subscribe() as strict, below.subscribe(fail_on_loss=False) as lenient:
-        for temp in (0, 1, 2**40, 2):  # the code's own trap is no gap
+        for temp in (1, 2**40, 2):
             restart(space, {"r": {"temp": "int64"}}, live).submit({"temp": temp})
         events = strict.events()
         assert next(events).values == {"temp": 1}

@@ -428,7 +428,8 @@ Programs, types, configurations and JSON lines are UTF-8 with or without a byte 
 one, and may have any line ends. Other encodings are refused. Their sizes have [limits](limits.md#text).
 
 In CSV, text that a spreadsheet would run is `PBIO_FORMULA`, also in the name of a column: it begins with `=`, `+`, `-`,
-`@`, a tab or a carriage return, and is more than a number or a sign. `pbio convert --guard-formulas` puts `'` before
+`@`, a tab or a carriage return, also after blanks, and is more than a number or a sign.
+`pbio convert --guard-formulas` puts `'` before
 all text that begins so, which changes values such as `+49 30`. `--no-guard-formulas` writes it as it is. Columns of
 numbers never change. JSON output escapes control characters."""
 

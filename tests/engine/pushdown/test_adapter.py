@@ -151,7 +151,7 @@ def test_channels(on, tmp_path):
         file.seek(largest.stat().st_size // 2)
         file.write(b"\xff" * 1000)
     assert (frame.count(), firsts(frame.where("x > 99999").select("seq"))) == (200_000, [199_999])
-    with pytest.raises(Exception, match="PBIO_BAD"):
+    with pytest.raises(Exception, match="PBIO_CHECKSUM"):
         frame.where("s <> ''").count()
 
 

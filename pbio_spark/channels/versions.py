@@ -11,7 +11,7 @@ from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.types import AnyType, event_format, is_format_of, successor_format
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
-from pbio_spark.formats.history import with_history
+from pbio_spark.formats.history import oldest_first, with_history
 from pbio_spark.formats.store import FormatStore, stored_format
 from pbio_spark.versioning.catalogue import append_histories, link_formats
 from pbio_spark.versioning.lineage import load_versions
@@ -69,14 +69,23 @@ def check_last_program(form: Format, version: Format, info: ChannelInfo, store: 
     _refuse_rival(form, last, info, store, _EARLIER_PROGRAM if is_earlier else _READERS_CORRECT)
 
 
+def check_known_programs(form: Format, info: ChannelInfo, store: FormatStore) -> None:
+    """Raise PBIO_TWO_PROGRAMS if a format or an ancestor has a program that a channel's version never had."""
+    versions = load_versions(info.lineage, store)
+    for one in filter(carries_transforms, oldest_first(with_history(form, store.get))):
+        is_known = any(_has_same_steps(one, known) for known in (*versions.formats, *versions.ancestors))
+        if not is_known and (version := versions.find(one)) is not None:
+            check_same_program(one, version, info, store)
+
+
 def has_earlier_program(form: Format, info: ChannelInfo, store: FormatStore) -> bool:
     """Whether a format has the type and the text of steps that a channel has had before, on any machine."""
+    return any(_has_same_steps(form, stored_format(key, store)) for key in info.earlier)
 
-    def spell(one: Format) -> object:
-        return [(step.ecode, step.upgrade) for step in one.transforms]
 
-    earlier = (stored_format(key, store) for key in info.earlier)
-    return any(one.record == form.record and spell(one) == spell(form) for one in earlier)
+def _has_same_steps(first: Format, second: Format) -> bool:
+    texts = [[(step.ecode, step.upgrade) for step in form.transforms] for form in (first, second)]
+    return first.record == second.record and texts[0] == texts[1]
 
 
 def _refuse_rival(form: Format, version: Format, info: ChannelInfo, store: FormatStore, hint: str) -> None:

@@ -24,6 +24,7 @@ from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.grouping import column_of
 from pbio_spark.channels.rejections import reject_events
 from pbio_spark.channels.types import channel_format
+from pbio_spark.channels.versions import check_known_programs
 from pbio_spark.engine.columns import Encoded
 from pbio_spark.engine.reading.parts import read_batches
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
@@ -118,7 +119,8 @@ class Admission:
     def plans(self, info: ChannelInfo, forms: Sequence[Format]) -> list[ReadPlan]:
         """The plan that reads events of some formats as the channel's type, then those that read them as a whole.
 
-        Raises PBIO_REJECTED if a format does not reach that type; PBIO_BAD_ID, PBIO_FORMAT_CONFLICT.
+        Raises PBIO_REJECTED if a format does not reach that type; PBIO_BAD_ID, PBIO_FORMAT_CONFLICT,
+        PBIO_TWO_PROGRAMS.
         """
         foreign = forms if self._is_foreign else ()
         for form in chain.from_iterable(map(oldest_first, foreign)):
@@ -131,6 +133,8 @@ class Admission:
         for form in forms:
             if form not in versions.formats:
                 self._check_format(info.name, versions, form)
+                if not self._is_foreign:  # An archive takes what shipped senders send, as a folder does.
+                    check_known_programs(form, info, self.formats)
         plans = [plan_as(own, versions, forms, self.formats)]
         for form in foreign:
             if form.record != own.record:

@@ -262,6 +262,27 @@ def test_an_old_sender_on_another_machine_takes_no_correction_back(tmp_path):
         read_km(tmp_path, channel="a")
 
 
+@pytest.mark.parametrize("live", [False, True])
+@pytest.mark.parametrize("machine", ["native", "sparc"])
+def test_events_of_a_program_that_the_channel_never_had_are_refused_until_it_is_corrected(tmp_path, live, machine):
+    space = pbio.ChannelSpace.create(tmp_path)
+    old = space.create_channel("a", WAY, live=live)
+    channel = space.evolve_channel("a", WRONG)
+    right = pbio.evolve(WAY, pbio.Format.of(METRES, machine), changes={"km": "m / 1000"})
+    later = pbio.evolve(right, {"way": {"m": "float64", "n": "int32"}}, changes={})
+    with old.subscribe() as subscription:
+        for form, row in ((right, {"m": 1.0}), (later, {"m": 1.0, "n": 1})):
+            with pytest.raises(pbio.PbioError, match=r"PBIO_TWO_PROGRAMS(?s:.*)give the format to evolve_channel"):
+                channel.submit(row, format=form)
+            with pytest.raises(pbio.PbioError, match="PBIO_TWO_PROGRAMS"):
+                channel.sender(format=form)
+
+        space.evolve_channel("a", right)
+        channel.submit({"m": 2000.0}, format=right)
+        channel.submit({"m": 3000.0, "n": 1}, format=later)
+        assert [event.values["km"] for event in subscription.events(timeout=0.2)] == [2, 3]
+
+
 def test_a_new_version_on_a_corrected_step_needs_the_correction_itself(tmp_path):
     later = pbio.evolve(RIGHT, {"way": {"m": "float64", "n": "int32"}}, changes={})
     evolve_way(tmp_path, "a", WRONG, later).submit({"m": 2000.0, "n": 1})

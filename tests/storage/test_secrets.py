@@ -283,6 +283,13 @@ def test_a_command_that_reads_a_url_shows_no_secret(pbio, s3, keys, tmp_path, mo
     assert PLANTED not in ran.out + ran.err + "".join(path.read_text() for path in tmp_path.glob("*.html"))
 
 
+@pytest.mark.parametrize("login", [PLANTED, f"{PLANTED}:", f"ann:{PLANTED}/{PLANTED}"])
+def test_an_error_shows_neither_a_token_nor_a_password_with_a_slash(s3, login):
+    s3.answer = lambda request: DENIED
+    with failing("PBIO_"):
+        pb.read_arrow(f"{s3.url}/{s3.name}/a.ffs".replace("://", f"://{login}@"))
+
+
 def test_a_warning_about_a_url_shows_no_secret(s3, keys, caplog):
     s3.client.put_object(Bucket=s3.name, Key="bad.ffs", Body=b"no records", ACL="public-read")
     urls = [f"{s3.url}/{s3.name}/{key}".replace("://", f"://ann:{PLANTED}@") for key in ("in/a.ffs", "bad.ffs")]
@@ -308,6 +315,9 @@ def test_a_warning_about_a_url_shows_no_secret(s3, keys, caplog):
         ("option.storage.connection_string", "AccountName=a;AccountKey=x"),
         ("option.storage.endpoint_url", "https://ann:x@host"),
         ("option.formatStore", "sftp://ann:x@host/formats"),
+        ("location", "s3a://AKIA:x/y+z@bucket/a"),
+        ("location", "https://x@host/a"),
+        ("location", "HTTP://x:@host/a"),
         ("location", "https://host/a?X-Amz-Signature=x"),
     ],
 )
@@ -330,6 +340,9 @@ def test_other_options_and_properties_are_no_credentials():
         "primary_key": "id",
         "storage_key": "id",
         "docs": "https://wiki.example/display?spaceKey=DATA",
+        "home": "hdfs://host:8020/user/ann@example.org",
+        "mirror": "http://[::1]:80/ann@example.org",
+        "upload": "sftp://ann@host/in",
         "owner": "http://host:8080?mail=ann@example.org",
         "option.storage.config_kwargs": '{"signature_version": "s3v4"}',
         "option.storage.client_kwargs": '{"endpoint_url":"http://127.0.0.1:9000","project":"a@b"}',

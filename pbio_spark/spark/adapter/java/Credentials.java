@@ -27,7 +27,9 @@ import scala.Product;
 final class Credentials {
     private static final String REDACTED = "spark.sql.redaction.options.regex";
     private static final String HIDDEN = "(?i)^(option\\.)?(storage(\\.|$)|kafka\\.(sasl|ssl)\\.)"
-        + "|^(spark\\.hadoop\\.)?(fs|google\\.cloud)\\..*\\bkey\\b|(:/+[^/\\s:@?#\"]*:)[^/\\s?#\"]+@"
+        + "|^(spark\\.hadoop\\.)?(fs|google\\.cloud)\\..*\\bkey\\b"
+        + "|(://[^/\\s:@?#\"\\[]+:)(?!\\d*[/,;])[^\\s?#\"]+@|(:/+[^/\\s:@?#\"]*:)[^/\\s?#\"]+@"
+        + "|(https?:/+)[^/\\s:@?#\"]+:?@"
         + "|:/[^\\s?]*\\?(?:\\S*&)?(?:[\\w-]*(?:sig|signature|token|secret|password|credential"
         + "|(?:api|access|account|subscription)[-_]?key)|key|delegation)=";
     private static final Set HIDING = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap()));

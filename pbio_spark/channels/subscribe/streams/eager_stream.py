@@ -207,8 +207,8 @@ class EagerStream:
             groups = list(self._space.history.groups_of(former, range(position.version, position.version + 1)))
             if all(Position(version, group.file, group.ordinal) >= position for version, group in groups):
                 return Position(position.version)
-            if all(group.end_in(version) <= position for version, group in groups):
-                return Position(position.version + 1)
+            if (rounded := round_up(self._space.history, former, position)) != position:
+                return rounded
         return None
 
     def stay(self) -> None:

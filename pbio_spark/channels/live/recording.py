@@ -11,6 +11,7 @@ import numpy as np
 
 from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.halving import try_in_halves
 from pbio_spark.base.quantities import Duration, Size
 from pbio_spark.channels import lifetime
 from pbio_spark.channels.batcher import Batcher
@@ -62,7 +63,7 @@ class Recording:
         publisher: Publisher,
         durable: ChannelInfo,
         admission: Admission,
-        fail_on_loss: bool = True,
+        fail_on_loss: bool,
     ) -> None:
         self._fail_on_loss = fail_on_loss
         self.events, self.subscription = 0, subscription
@@ -155,12 +156,14 @@ class Recording:
         except PbioError as error:
             if error.code not in _OF_VALUES:
                 raise
-            singles = [single for events in run for single in events.to_singles()]
-            if len(singles) == 1:
-                bad[singles[0].number] = error
-                return []
-        half = len(singles) // 2
-        return self._keep_good(singles[:half], bad) + self._keep_good(singles[half:], bad)
+        good = []
+        singles = [single for events in run for single in events.to_singles()]
+        for part, outcome in try_in_halves(singles, self._prepared, _OF_VALUES):
+            if isinstance(outcome, PbioError):
+                bad[part[0].number] = outcome
+            else:
+                good.append(outcome)
+        return good
 
     def _report_bad(self, arrival: Arrival, bad: dict[int, PbioError]) -> bool:
         """Report a gap for each bad event of a message; returns whether it has any."""
@@ -192,7 +195,7 @@ class Recording:
         self._durable = durable
         self._met.add(form)
 
-    def _prepared(self, run: list[Events]) -> Prepared:
+    def _prepared(self, run: Sequence[Events]) -> Prepared:
         """Sequence numbers are left out: a source that starts again at 0 would have its events taken for known ones."""
         form = stored_format(run[0].format_id(), self._publisher.formats)
         if form not in self._met:

@@ -22,6 +22,7 @@ import pyarrow as pa
 
 from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.halving import try_in_halves
 from pbio_spark.base.quantities import Duration
 from pbio_spark.channels import (
     EARLIEST,
@@ -260,20 +261,17 @@ class RelayIn:
 
     def _prepare(self, messages: Sequence[Any]) -> list[Prepared]:
         """The events of messages; those of bad ones are left out, if they may be."""
-        try:
-            return self._prepared(messages)
-        except PbioError as error:
-            if error.code not in OF_A_MESSAGE:
-                raise
-            if len(messages) == 1:
-                if error.code == "PBIO_REJECTED":
-                    error.hint = self._suggest_channel(self._format(messages[0].value()))
-                if self._options.on_bad == "fail":
-                    raise _placed(error, messages[0]) from None
-                log.warning("a message is left out: %s", _placed(error, messages[0]))
-                return []
-        middle = len(messages) // 2  # find the bad ones
-        return self._prepare(messages[:middle]) + self._prepare(messages[middle:])
+        good: list[Prepared] = []
+        for part, outcome in try_in_halves(messages, self._prepared, OF_A_MESSAGE):
+            if not isinstance(outcome, PbioError):
+                good += outcome
+                continue
+            if outcome.code == "PBIO_REJECTED":
+                outcome.hint = self._suggest_channel(self._format(part[0].value()))
+            if self._options.on_bad == "fail":
+                raise _placed(outcome, part[0]) from None
+            log.warning("a message is left out: %s", _placed(outcome, part[0]))
+        return good
 
     def _suggest_channel(self, form: Format) -> str:
         """The hint for a message that the channel rejects. Unlike a publisher, an archive cannot change its events."""

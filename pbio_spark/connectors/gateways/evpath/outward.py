@@ -12,13 +12,14 @@ import socket
 import ssl
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from typing import Literal, Unpack
 
 import pyarrow as pa
 
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.halving import try_in_halves
 from pbio_spark.base.option_values import parse_keyword
 from pbio_spark.base.remedies import hints_for
 from pbio_spark.channels import Channel, Delivery, Start, Subscription, pin_version
@@ -269,20 +270,20 @@ class ThinSender:
 
     def _encode_parts(self, delivery: Delivery) -> Iterator[tuple[Delivery, pa.Buffer | PbioError]]:
         """The events in order: runs with their items, and single ones with their errors."""
-        outcome: pa.Buffer | PbioError
         try:
-            outcome = self._encode(delivery)
+            encoder = self._find_encoder(delivery.batch.schema)
         except PbioError as error:
-            outcome = error
-        half = delivery.batch.num_rows // 2
-        if isinstance(outcome, PbioError) and half and delivery.batch.schema in self._encoders:
-            yield from self._encode_parts(delivery.part(slice(half)))
-            yield from self._encode_parts(delivery.part(slice(half, None)))
-        else:
-            yield delivery, outcome
+            yield delivery, error
+            return
 
-    def _encode(self, delivery: Delivery) -> pa.Buffer:
-        schema = delivery.batch.schema
+        def take(rows: Sequence[int]) -> Delivery:
+            return delivery if len(rows) == delivery.batch.num_rows else delivery.part(slice(rows[0], rows[-1] + 1))
+
+        every = range(delivery.batch.num_rows)
+        for rows, outcome in try_in_halves(every, lambda rows: encoder.encode(take(rows).batch).buffer):
+            yield take(rows), outcome
+
+    def _find_encoder(self, schema: pa.Schema) -> Encoder:
         if schema not in self._encoders:
             self._encoders[schema] = format_to_encoder(self._format, schema, null_value=self._null_value, wrap=True)
-        return self._encoders[schema].encode(delivery.batch).buffer
+        return self._encoders[schema]

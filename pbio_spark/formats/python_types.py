@@ -309,6 +309,8 @@ def _refuse(type_: Any, path: str) -> NoReturn:
     hint = "use a number, text, a time, an enum, a structure, list[T], dict[K, V] or T | None; no unions or pointers"
     if type_ is typing.Final:
         hint = "name the type, as in Final[int]"
+    elif isinstance(type_, str | typing.ForwardRef):
+        hint = "write the name without quotes; an alias may name a class that is defined later"
     elif isinstance(typing.get_origin(type_) or type_, typing.TypeAliasType):
         hint = "give an alias one type for each parameter; where it contains itself, use a dataclass"
     reason = f"a field cannot be of type {type_.__name__ if isinstance(type_, type) else type_}"

@@ -18,6 +18,8 @@ type Noted = Annotated[int, "a note"]
 type Side = Literal["left", "right"]
 type Next = Node | None
 type Tree = list[Tree]
+type Quoted = list["Node"]
+type Unquoted = list[Node]
 type Lost = list[Nowhere]  # noqa: F821
 
 
@@ -73,8 +75,9 @@ def test_a_dataclass_may_contain_itself_through_an_alias():
         (Series[int, int], "one type for each parameter", Series[int]),
         (Tree, "use a dataclass", Node),
         (Lost, "define the classes", Series[Counts]),
+        (Quoted, "without quotes", Unquoted),
     ],
-    ids=["final", "few", "many", "itself", "unknown"],
+    ids=["final", "few", "many", "itself", "unknown", "quoted"],
 )
 def test_an_annotation_that_stands_for_no_type_is_refused(annotation, hint, followed):
     with pytest.raises(pbio.PbioError) as caught:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ctypes
 import random
 import signal
 import threading
@@ -176,3 +177,22 @@ def test_a_source_that_is_suspended_while_it_waits_does_not_blame_its_subscriber
         seen += numbers(read_slowly(mine, 60, 0.02))
         source.process.send_signal(signal.SIGCONT)
         assert seen + numbers(read_slowly(mine, 20, 0.02)) + take(mine, 2910) == [*range(3000)]
+
+
+@pytest.mark.more
+def test_a_source_that_often_stands_still_does_not_wait_for_ever_for_a_suspended_subscriber(live, peer):
+    sink = peer()
+    sink("mine = live.subscribe(capacity=1, max_wait=1)")
+    live.submit(sample(-1))
+    sink.process.send_signal(signal.SIGSTOP)
+    batch = [sample(n) for n in range(1000)]
+    source = threading.Thread(target=lambda: [live.submit(batch) for _ in range(20)], daemon=True)
+    source.start()
+    try:
+        for _ in range(10):
+            source.join(0.8)
+            if source.is_alive():
+                ctypes.PyDLL(None).usleep(600_000)  # which holds the interpreter's lock
+        assert not source.is_alive()
+    finally:
+        sink.process.send_signal(signal.SIGCONT)

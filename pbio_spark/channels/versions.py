@@ -56,9 +56,9 @@ def as_read(info: ChannelInfo, version: str | None) -> ChannelInfo:
 def check_same_program(form: Format, version: Format, info: ChannelInfo, store: FormatStore) -> None:
     """Raise PBIO_TWO_PROGRAMS if a format would be stored as a version whose step gives other values than its own."""
     is_current = version.record == stored_format(info.format, store).record
-    correct = "to correct the step, give the format to evolve_channel" if is_current else _READERS_CORRECT
-    hint = f"for a new meaning, evolve from the channel's version {info.format}; {correct}"
-    _refuse_rival(form, version, info, store, hint)
+    correct = "to correct the step, give evolve_channel that version" if is_current else _READERS_CORRECT
+    choose = f"for a new meaning, evolve from the channel's version {info.format}, and for the same, use its program"
+    _refuse_rival(form, version, info, store, f"{choose}; {correct}")
 
 
 def check_last_program(form: Format, version: Format, info: ChannelInfo, store: FormatStore) -> None:
@@ -73,9 +73,11 @@ def check_known_programs(form: Format, info: ChannelInfo, store: FormatStore) ->
     """Raise PBIO_TWO_PROGRAMS if a format or an ancestor has a program that a channel's version never had."""
     versions = load_versions(info.lineage, store)
     for one in filter(carries_transforms, oldest_first(with_history(form, store.get))):
-        is_known = any(_has_same_steps(one, known) for known in (*versions.formats, *versions.ancestors))
-        if not is_known and (version := versions.find(one)) is not None:
-            check_same_program(one, version, info, store)
+        if any(_has_same_steps(one, known) for known in (*versions.formats, *versions.ancestors)):
+            continue
+        version = versions.find(one)
+        for alike in [version] if version else (older for older in versions.ancestors if older.record == one.record):
+            check_same_program(one, alike, info, store)
 
 
 def has_earlier_program(form: Format, info: ChannelInfo, store: FormatStore) -> bool:

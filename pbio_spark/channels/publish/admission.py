@@ -50,14 +50,17 @@ class Admission:
         formats: the store of the space.
     """
 
-    def __init__(self, formats: FormatStore, *, is_foreign: bool = False) -> None:
+    def __init__(self, formats: FormatStore, *, is_foreign: bool = False, checks_programs: bool = False) -> None:
         """
         Args:
             is_foreign: whether others encoded the events, so that their IDs and further fields are checked too.
                 Threads must not share such a one.
+            checks_programs: whether a program that the channel never had is refused. That is for publishers; an
+                archive takes what shipped senders send, as a folder does.
         """
         self.formats = formats
         self._is_foreign = is_foreign
+        self._checks_programs = checks_programs
         self._plans: MutableMapping[tuple[tuple[str, ...], frozenset[Format]], list[ReadPlan]]
         self._plans = LRUCache(_FOREIGN_PLANS) if is_foreign else {}
         self._stored: set[Format] = set()
@@ -133,7 +136,7 @@ class Admission:
         for form in forms:
             if form not in versions.formats:
                 self._check_format(info.name, versions, form)
-                if not self._is_foreign:  # An archive takes what shipped senders send, as a folder does.
+                if self._checks_programs:
                     check_known_programs(form, info, self.formats)
         plans = [plan_as(own, versions, forms, self.formats)]
         for form in foreign:

@@ -113,7 +113,7 @@ class Preparer:
         self._version = version
         self._strict = strict
         self.encoders = Encoders()
-        self.admission = Admission(formats)
+        self.admission = Admission(formats, checks_programs=True)
         self.meant: dict[int, str] = {}
         self._row_versions: dict[tuple[int, tuple[str, ...], HandleVersion], RowVersions] = {}
         self._evolved: dict[int, ChannelInfo] = {}

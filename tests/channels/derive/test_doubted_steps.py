@@ -272,7 +272,7 @@ def test_events_of_a_program_that_the_channel_never_had_are_refused_until_it_is_
     later = pbio.evolve(right, {"way": {"m": "float64", "n": "int32"}}, changes={})
     with old.subscribe() as subscription:
         for form, row in ((right, {"m": 1.0}), (later, {"m": 1.0, "n": 1})):
-            with pytest.raises(pbio.PbioError, match=r"PBIO_TWO_PROGRAMS(?s:.*)give the format to evolve_channel"):
+            with pytest.raises(pbio.PbioError, match=r"PBIO_TWO_PROGRAMS(?s:.*)give evolve_channel that version"):
                 channel.submit(row, format=form)
             with pytest.raises(pbio.PbioError, match="PBIO_TWO_PROGRAMS"):
                 channel.sender(format=form)
@@ -281,6 +281,28 @@ def test_events_of_a_program_that_the_channel_never_had_are_refused_until_it_is_
         channel.submit({"m": 2000.0}, format=right)
         channel.submit({"m": 3000.0, "n": 1}, format=later)
         assert [event.values["km"] for event in subscription.events(timeout=0.2)] == [2, 3]
+
+
+@pytest.mark.parametrize("first", [[], [WAY]])
+def test_a_program_is_also_compared_with_that_of_a_version_that_the_channel_has_skipped(tmp_path, first):
+    own, rival = (pbio.evolve(form, {"way": {"m": "float64", "n": "int32"}}, changes={}) for form in (WRONG, RIGHT))
+    space = pbio.ChannelSpace.create(tmp_path)
+    for version in (*first, own):
+        channel = space.create_channel("a", version, exist_ok=True)
+    with pytest.raises(pbio.PbioError, match=r"PBIO_TWO_PROGRAMS(?s:.*)use its program"):
+        channel.submit({"m": 100.0, "n": 1}, format=rival)
+    channel.submit({"m": 200.0, "n": 1}, format=own)
+    assert read_km(tmp_path, channel="a") == [2]
+
+
+def test_a_recording_stores_the_events_of_a_program_that_its_channel_never_had(tmp_path):
+    durable = evolve_way(tmp_path, "a", WRONG)
+    live = durable.space.create_channel("live", WAY, live=True)
+    with durable.space.record(live, durable) as recording:
+        live.submit({"m": 2000.0}, format=RIGHT)
+        live.submit({"m": 300.0}, format=WRONG)
+    assert recording.events == 2
+    assert pbio.read_arrow(tmp_path, channel="a")["m"].to_pylist() == [2000, 300]
 
 
 def test_a_new_version_on_a_corrected_step_needs_the_correction_itself(tmp_path):

@@ -7,23 +7,24 @@
 import re
 
 _LOGINS = (
-    r'(://[^/\s:@?#"\[]+:)(?!\d*[/,;])[^\s?#"]+@',  # a password, which may have slashes unless it begins like a port
-    r'(:/+[^/\s:@?#"]*:)[^/\s?#"]+@',  # also after one slash, which is left of a URL that was taken for a local path
-    r'(https?:/+)[^/\s:@?#"]+:?@',  # a token in place of the user
+    r'(s3[an]?://\w+:)[^\s":@]{1,256}@',  # a secret key, which may begin like a port
+    r'(://[^/\s:?#"\[]+:)(?!\d*[/,;?#]|\$)[^\s":@]{1,256}@',  # a password with characters that should be escaped
+    r'(:/+[^/\s:?#"]*:)[^/\s?#"]+@',  # also after one slash, which is left of a URL that was taken for a local path
+    r'(https?:/+)[^/\s?#"]+@',  # the user may be a token
 )
 """In each pattern, the secret stands between the group and the `@`."""
 _NAME = (
-    r"(?:[\w-]*(?:sig|signature|token|secret|password|credential|(?:api|access|account|subscription)[-_]?key)"
-    r"|key|delegation)="
+    r"(?:[\w-]*(?:sig|signature|token|secret|password|credential"
+    r"|(?:api|app|auth|access|account|private|rl|subscription)[-_]?key)|key|delegation)="
 )
 
-URL_WITH_SECRET = "|".join(_LOGINS) + rf"|:/[^\s?]*\?(?:\S*&)?{_NAME}"
+URL_WITH_SECRET = "|".join(_LOGINS) + rf"|\?(?:\S*&)?{_NAME}"
 """A pattern for Python and Java, in any case."""
 
 
 def hide_url_secrets(text: str) -> str:
     """A text whose URLs have `***` in place of their secrets."""
-    return re.sub(r"(?i)(https?)?:/\S+", _hide_in_url, text) if ":/" in text else text
+    return re.sub(r"(?i)(https?|s3[an]?)?:/\S+", _hide_in_url, text) if ":/" in text else text
 
 
 def _hide_in_url(url: re.Match[str]) -> str:

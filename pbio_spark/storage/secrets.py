@@ -10,7 +10,7 @@ from pbio_spark.base.url_secrets import hide_url_secrets
 
 _SECRET = re.compile(
     r"secret|passw|passphrase|token|key(?!id|_?file)|credential|connection_?string|authorization|cookie"
-    r"|(jaas|oauthbearer)\.config|^(sig|auth|delegation)$|signature",
+    r"|(jaas|oauthbearer)\.config|(^|\.)(sig|auth|delegation)$|signature",
     re.IGNORECASE,
 )
 _ABOUT_SECRET = re.compile(

@@ -283,18 +283,18 @@ def test_a_command_that_reads_a_url_shows_no_secret(pbio, s3, keys, tmp_path, mo
     assert PLANTED not in ran.out + ran.err + "".join(path.read_text() for path in tmp_path.glob("*.html"))
 
 
-@pytest.mark.parametrize("login", [PLANTED, f"{PLANTED}:", f"ann:{PLANTED}/{PLANTED}"])
-def test_an_error_shows_neither_a_token_nor_a_password_with_a_slash(s3, login):
+@pytest.mark.parametrize("login", ["*", "*:", "*:x-oauth-basic", "ann:*/*", "ann@example.org:*", "ann:*@*"])
+def test_an_error_shows_no_part_of_a_login(s3, login):
     s3.answer = lambda request: DENIED
     with failing("PBIO_"):
-        pb.read_arrow(f"{s3.url}/{s3.name}/a.ffs".replace("://", f"://{login}@"))
+        pb.read_arrow(f"{s3.url}/{s3.name}/a.ffs".replace("://", f"://{login.replace('*', PLANTED)}@"))
 
 
 def test_a_warning_about_a_url_shows_no_secret(s3, keys, caplog):
     s3.client.put_object(Bucket=s3.name, Key="bad.ffs", Body=b"no records", ACL="public-read")
     urls = [f"{s3.url}/{s3.name}/{key}".replace("://", f"://ann:{PLANTED}@") for key in ("in/a.ffs", "bad.ffs")]
     assert pb.read_arrow(urls, ignoreCorruptFiles=True)["id"].to_pylist() == [1]
-    assert "ann:***@" in caplog.text
+    assert "://***@" in caplog.text
     assert PLANTED not in caplog.text
 
 
@@ -316,6 +316,11 @@ def test_a_warning_about_a_url_shows_no_secret(s3, keys, caplog):
         ("option.storage.endpoint_url", "https://ann:x@host"),
         ("option.formatStore", "sftp://ann:x@host/formats"),
         ("location", "s3a://AKIA:x/y+z@bucket/a"),
+        ("location", "s3a://AKIA:/x@bucket/a"),
+        ("location", "ftp://ann@example.org:x@host/a"),
+        ("location", "ftp://ann:x#y@host/a"),
+        ("location", "https://host/a?private_key=x"),
+        ("option.storage.params.sig", "x"),
         ("location", "https://x@host/a"),
         ("location", "HTTP://x:@host/a"),
         ("location", "https://host/a?X-Amz-Signature=x"),
@@ -342,6 +347,9 @@ def test_other_options_and_properties_are_no_credentials():
         "docs": "https://wiki.example/display?spaceKey=DATA",
         "home": "hdfs://host:8020/user/ann@example.org",
         "mirror": "http://[::1]:80/ann@example.org",
+        "template": "hdfs://host:${port}/ann@example.org",
+        "point": "s3://arn:aws:s3:eu-west-1:1:accesspoint/a/trip@2",
+        "copies": "s3://bucket,abfs://data@account/a",
         "upload": "sftp://ann@host/in",
         "owner": "http://host:8080?mail=ann@example.org",
         "option.storage.config_kwargs": '{"signature_version": "s3v4"}',

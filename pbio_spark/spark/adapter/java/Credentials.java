@@ -28,10 +28,11 @@ final class Credentials {
     private static final String REDACTED = "spark.sql.redaction.options.regex";
     private static final String HIDDEN = "(?i)^(option\\.)?(storage(\\.|$)|kafka\\.(sasl|ssl)\\.)"
         + "|^(spark\\.hadoop\\.)?(fs|google\\.cloud)\\..*\\bkey\\b"
-        + "|(://[^/\\s:@?#\"\\[]+:)(?!\\d*[/,;])[^\\s?#\"]+@|(:/+[^/\\s:@?#\"]*:)[^/\\s?#\"]+@"
-        + "|(https?:/+)[^/\\s:@?#\"]+:?@"
-        + "|:/[^\\s?]*\\?(?:\\S*&)?(?:[\\w-]*(?:sig|signature|token|secret|password|credential"
-        + "|(?:api|access|account|subscription)[-_]?key)|key|delegation)=";
+        + "|(s3[an]?://\\w+:)[^\\s\":@]{1,256}@"
+        + "|(://[^/\\s:?#\"\\[]+:)(?!\\d*[/,;?#]|\\$)[^\\s\":@]{1,256}@"
+        + "|(:/+[^/\\s:?#\"]*:)[^/\\s?#\"]+@|(https?:/+)[^/\\s?#\"]+@"
+        + "|\\?(?:\\S*&)?(?:[\\w-]*(?:sig|signature|token|secret|password|credential"
+        + "|(?:api|app|auth|access|account|private|rl|subscription)[-_]?key)|key|delegation)=";
     private static final Set HIDING = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap()));
 
     /** Does once what `register` does, for a session that has only the jar. */

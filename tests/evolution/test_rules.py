@@ -356,8 +356,10 @@ def test_a_return_with_another_meaning_is_no_short_cut(tmp_path):
 def test_a_subscriber_stops_at_an_event_with_another_program_than_its_channel(tmp_path):
     other = pbio.evolve(METRES, typed(x="float64", b="int32"), changes={"x": "x / 10", "a": "b"})
     channel, events = ChannelSpace.create(str(tmp_path)).create_channel("c", CENTIMETRES), []
-    for form in (CENTIMETRES, other):
-        channel.submit([{"id": 0, "x": 200.0, "b": 0}], format=form)
+    live = channel.space.create_channel("live", METRES, live=True)
+    with channel.space.record(live, channel):  # The channel would refuse a publisher with that program.
+        for form in (CENTIMETRES, other):
+            live.submit([{"id": 0, "x": 200.0, "b": 0}], format=form)
     with pytest.raises(pbio.PbioError, match="PBIO_TWO_PROGRAMS"):
         channel.subscribe({METRES.record: events.append}, start="earliest").run()
     assert [event.values["x"] for event in events] in ([], [2])

@@ -271,17 +271,19 @@ class ThinSender:
     def _encode_parts(self, delivery: Delivery) -> Iterator[tuple[Delivery, pa.Buffer | PbioError]]:
         """The events in order: runs with their items, and single ones with their errors."""
         try:
-            encoder = self._find_encoder(delivery.batch.schema)
-        except PbioError as error:
+            self._find_encoder(delivery.batch.schema)
+        except PbioError as error:  # which concerns all events
             yield delivery, error
             return
 
         def take(rows: Sequence[int]) -> Delivery:
             return delivery if len(rows) == delivery.batch.num_rows else delivery.part(slice(rows[0], rows[-1] + 1))
 
-        every = range(delivery.batch.num_rows)
-        for rows, outcome in try_in_halves(every, lambda rows: encoder.encode(take(rows).batch).buffer):
+        for rows, outcome in try_in_halves(range(delivery.batch.num_rows), lambda rows: self._encode(take(rows))):
             yield take(rows), outcome
+
+    def _encode(self, delivery: Delivery) -> pa.Buffer:
+        return self._find_encoder(delivery.batch.schema).encode(delivery.batch).buffer
 
     def _find_encoder(self, schema: pa.Schema) -> Encoder:
         if schema not in self._encoders:

@@ -49,8 +49,11 @@ def place(request, tmp_path):
         space = pbio.ChannelSpace.create(tmp_path)
         space.create_channel("c", pairs[0][0])
         space.evolve_channel("c", pairs[1][0])
-        for id_, (form, row) in enumerate(pairs):
+        for id_, (form, row) in enumerate(pairs[:2]):
             space.channel("c").submit({"id": id_, **row}, format=form)
+        for id_, (form, row) in enumerate(pairs[2:], 2):  # A publisher of another program would be refused.
+            with space.record(live := space.create_channel(f"live{id_}", form, live=True), "c"):
+                live.submit({"id": id_, **row})
         return {"channel": "c"}
 
     return store

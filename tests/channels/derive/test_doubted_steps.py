@@ -295,6 +295,19 @@ def test_a_program_is_also_compared_with_that_of_a_version_that_the_channel_has_
     assert read_km(tmp_path, channel="a") == [2]
 
 
+@pytest.mark.more
+def test_spark_writes_no_program_that_the_channel_never_had(spark, tmp_path):
+    channel = evolve_way(tmp_path, "a", WRONG)
+    channel.space.formats.put(RIGHT)
+    writer = spark.sql("SELECT 2000D AS m").write.format("pbio").mode("append")
+    writer = writer.options(channel="a", writeFormat=RIGHT.id.hex())
+    with pytest.raises(Exception, match="PBIO_TWO_PROGRAMS"):
+        writer.save(str(tmp_path))
+    channel.space.evolve_channel("a", RIGHT)
+    writer.save(str(tmp_path))
+    assert read_km(tmp_path, channel="a") == [2]
+
+
 def test_a_recording_stores_the_events_of_a_program_that_its_channel_never_had(tmp_path):
     durable = evolve_way(tmp_path, "a", WRONG)
     live = durable.space.create_channel("live", WAY, live=True)

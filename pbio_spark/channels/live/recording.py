@@ -63,7 +63,7 @@ class Recording:
         publisher: Publisher,
         durable: ChannelInfo,
         admission: Admission,
-        fail_on_loss: bool,
+        fail_on_loss: bool = True,
     ) -> None:
         self._fail_on_loss = fail_on_loss
         self.events, self.subscription = 0, subscription
